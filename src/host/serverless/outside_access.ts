@@ -17,7 +17,7 @@ import {
   ServingStack,
 } from "../../api/serving_stack.ts";
 import type { MultiplexLimits } from "../../api/websocket/limits.ts";
-import { NO_LEASES } from "../../backend/backend.ts";
+import { FOR_LOGIN } from "../../backend/backend.ts";
 import type { StoreOptions } from "../../backend/serverless/options.ts";
 import type { SharedLog } from "../../backend/serverless/shared_log.ts";
 
@@ -84,7 +84,7 @@ function authStatusOf(log: SharedLog): AuthStatus {
     get isEnabled() {
       return log.machine.auth.isEnabled;
     },
-    refresh: () => log.linearize(NO_LEASES).then(() => true),
+    refresh: () => log.linearize(FOR_LOGIN).then(() => true),
     refusal: disabledError,
   };
 }

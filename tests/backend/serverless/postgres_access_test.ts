@@ -7,7 +7,7 @@ import {
   assertThrows,
 } from "@std/assert";
 import pg from "pg";
-import { KvorumError, lock } from "../../../src/host/serverless/mod.ts";
+import { KvorumError, lock, restoreStore, snapshot } from "../../../src/host/serverless/mod.ts";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
 import { until } from "../../support/until.ts";
 import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts";
@@ -15,6 +15,7 @@ import { openOnPostgres as open } from "./postgres_store.ts";
 
 const TABLES = ["kvorum_stores", "kvorum_log", "kvorum_mail", "kvorum_objects"];
 const GRANT = `GRANT SELECT, INSERT, UPDATE, DELETE ON ${TABLES}`;
+const STALE = { serializable: true };
 
 async function assertNamed(action: () => Promise<unknown>, text: string): Promise<void> {
   const error = await assertRejects(action, KvorumError, text);
@@ -126,7 +127,7 @@ Deno.test("postgresDatabase() on a database that others use too", { ignore }, as
     await assertNamed(() => open(pooled.replace("kvorum@", "absent@")), "authentication failed");
   });
 
-  await t.step("serves reads on a read-only database, and writes once it is writable", async () => {
+  await t.step("serves only serializable reads on a read-only database", async () => {
     const url = (await createDatabase("frozen"))("owner");
     await using store = await open(url, {}, { rootPassword: "secret" });
     await store.client.put("k", "v");
@@ -135,14 +136,18 @@ Deno.test("postgresDatabase() on a database that others use too", { ignore }, as
     await server.sql(
       "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'frozen'",
     );
-    await until(async () => await store.client.get("leased") === null);
-    await using cold = await open(url);
+    await until(async () => await store.client.get("leased", STALE) === null);
+    await using cold = await open(url, {}, { rootPassword: "secret" });
     for (const { client } of [store, cold]) {
-      assertEquals((await client.range({ prefix: "" })).kvs.map((kv) => kv.text()), ["v"]);
+      assertEquals((await client.range({ prefix: "" }, STALE)).kvs.map((kv) => kv.text()), ["v"]);
+      const read = () => client.get("k", { deadlineMs: 2_000 });
+      await assertRejects(read, KvorumError, "may be a deposed primary");
       await assertNamed(() => client.put("k", "new"), "the PostgreSQL database is read-only");
     }
     await using root = cold.connect({ user: "root", password: "secret" });
-    assertEquals((await root.get("k"))?.text(), "v");
+    assertEquals((await root.get("k", STALE))?.text(), "v");
+    using kv = await Deno.openKv(":memory:");
+    await restoreStore(snapshot(root, STALE), { kv });
 
     // Rejected writes cause at most one reconnection per second.
     const sessionCount = async () =>
@@ -158,7 +163,19 @@ Deno.test("postgresDatabase() on a database that others use too", { ignore }, as
     await until(() => store.client.put("k", "new").then(() => true, () => false));
   });
 
+  await t.step("creates no second store after a change of the search path", async () => {
+    const url = (await createDatabase("moved"))("owner");
+    await using before = await open(url);
+    await before.client.put("k", "v");
+    await server.sql("CREATE SCHEMA shop", url);
+    await server.sql("ALTER ROLE owner IN DATABASE moved SET search_path = shop");
+    await assertNamed(() => open(url), "schema public has Kvorum's tables");
+    await using named = await open(url, { schema: "public" });
+    assertEquals((await named.client.get("k"))?.text(), "v");
+  });
+
   await t.step("keeps the stores of two schemas apart", async () => {
+    await using _inDefaultSchema = await open(server.url);
     await using a = await open(server.url, { schema: "Tenant-a" });
     await using b = await open(server.url, { schema: "b", poolSize: 1 });
     await a.client.put("k", "a");

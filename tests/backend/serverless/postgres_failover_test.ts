@@ -53,6 +53,8 @@ async function checkStandby(t: Deno.TestContext, featureLevel: number): Promise<
       await using early = await open(standby.url);
       await early.client.put("k", "after the switchover");
     }
+    const readDeposed = () => onReadOnly.client.get("k", { deadlineMs: 2_000 });
+    await assertRejects(readDeposed, KvorumError, "may be a deposed primary");
     address.target = standby.port;
     assertEquals(await read(onReadOnly), "after the switchover");
 

@@ -11,6 +11,10 @@ import { openOnPostgres as open } from "./postgres_store.ts";
 
 const LONG = { deadlineMs: 60_000 };
 
+async function readStale({ client }): Promise<string | undefined> {
+  return (await client.get("k", { serializable: true, deadlineMs: 60_000 }))?.text();
+}
+
 Deno.test("postgresDatabase() with several hosts", { ignore }, async (t) => {
   await using old = await PostgresServer.create("fsync=off");
   await using next = await old.createSynchronousStandby();
@@ -32,9 +36,13 @@ Deno.test("postgresDatabase() with several hosts", { ignore }, async (t) => {
     assertEquals(silent.acceptedCount, acceptedCount);
   });
 
-  await t.step("reads from a read-only primary until its standby is promoted", async () => {
+  await t.step("leaves a read-only primary once its standby is promoted", async () => {
     await old.configure("default_transaction_read_only", "on");
-    for (const store of [sticky, reconnecting]) assertEquals(await read(store), "before");
+    for (const store of [sticky, reconnecting]) {
+      const readNow = () => store.client.get("k", { deadlineMs: 2_000 });
+      await assertRejects(readNow, KvorumError, "may be a deposed primary");
+      assertEquals(await readStale(store), "before");
+    }
     await next.promote();
     await using cold = await open(url);
     await cold.client.put("k", "after");
@@ -65,6 +73,6 @@ Deno.test("postgresDatabase() with several hosts", { ignore }, async (t) => {
     await next.crash();
     await assertUnavailable("may be the primary is unreachable");
     await using twice = await open(urlOf(old.port, old.port));
-    assertEquals(await read(twice), "before");
+    assertEquals(await readStale(twice), "before");
   });
 });

@@ -39,7 +39,7 @@ interface ReaderContext extends LogContext {
 export class LogReader {
   readonly #context: ReaderContext;
   /** Shared by the callers that wait for a read to start. */
-  #next: PromiseWithResolvers<void> | null = null;
+  #next: PromiseWithResolvers<LogTail> | null = null;
   #inFlight = 0;
   #failures = 0;
   /** After a failure, no read starts before this time. */
@@ -75,12 +75,12 @@ export class LogReader {
   }
 
   /**
-   * Resolves once the state includes every entry that was committed before the call. Concurrent
-   * callers share a read, but never one that has already started.
+   * Resolves with the last read, once the state includes every entry that the database had before
+   * the call. Concurrent callers share a read, but never one that has already started.
    *
    * @throws {DatabaseUnavailableError} if that read fails
    */
-  catchUp(): Promise<void> {
+  catchUp(): Promise<LogTail> {
     if (this.#next === null) {
       this.#next = Promise.withResolvers();
       this.#context.clock.defer(() => this.#start());
@@ -124,9 +124,9 @@ export class LogReader {
     this.#inFlight++;
     this.startedMs = clock.nowMs();
     try {
-      await this.#readToTip();
+      const tail = await this.#readToTip();
       this.#failures = 0;
-      waiting.resolve();
+      waiting.resolve(tail);
     } catch (error) {
       if (!isDatabaseFailure(error) || isHandleClosed(error)) fail(error);
       freshness.fail();
@@ -154,7 +154,7 @@ export class LogReader {
     return true;
   }
 
-  async #readToTip(): Promise<void> {
+  async #readToTip(): Promise<LogTail> {
     const { database, state, freshness } = this.#context;
     for (let gapCount = 0, pageCount = 0;;) {
       const knownIndex = state.index;
@@ -162,7 +162,7 @@ export class LogReader {
       const tail = await database.read(knownIndex + 1);
       const { entries, tip } = tail;
       if (tip !== null && tip.index < knownIndex) throw historyChanged(knownIndex);
-      if (this.applyTail(tail, started)) return;
+      if (this.applyTail(tail, started)) return tail;
       // Entries that the state could not apply, or a tip without them, follow a trimmed part of the
       // log.
       const readIndex = tip?.index ?? entries.at(-1)?.index ?? Infinity;

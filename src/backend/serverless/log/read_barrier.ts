@@ -6,7 +6,9 @@ import {
   NO_LEASES,
   type OnDemandState,
   type OverdueExpiry,
+  type ReadOptions,
 } from "../../backend.ts";
+import type { LogTail } from "../database.ts";
 import {
   DatabaseUnavailableError,
   isDatabaseFailure,
@@ -40,16 +42,21 @@ export class ReadBarrier implements OnDemandState {
   }
 
   /** Implements `Backend.linearize`. */
-  linearize(footprint?: Footprint): Promise<void> {
-    return this.#catchUp(footprint, REQUEST_TIMEOUT_BASE_MS);
+  async linearize({ footprint, acceptsDeposed }: ReadOptions = {}): Promise<void> {
+    const { mayBeDeposed } = await this.#catchUp(footprint, REQUEST_TIMEOUT_BASE_MS);
+    if (!mayBeDeposed || acceptsDeposed) return;
+    this.failedCount++;
+    const problem = "the server is read-only, so it may be a deposed primary with outdated data; " +
+      "only serializable reads are served";
+    throw new DatabaseUnavailableError(this.#context.database.kind, new Error(problem), problem);
   }
 
   /** Catches up, and waits for all due leases however long their expiry takes. */
-  expireAllDue(): Promise<void> {
-    return this.#catchUp(undefined, Infinity);
+  async expireAllDue(): Promise<void> {
+    await this.#catchUp(undefined, Infinity);
   }
 
-  async #catchUp(footprint: Footprint | undefined, expiryMsMax: number): Promise<void> {
+  async #catchUp(footprint: Footprint | undefined, expiryMsMax: number): Promise<LogTail> {
     const { database, reader, clock } = this.#context;
     const startedMs = clock.nowMs();
     const deadlineAtMs = startedMs + REQUEST_TIMEOUT_BASE_MS;
@@ -57,8 +64,9 @@ export class ReadBarrier implements OnDemandState {
     let error = reader.isFailing ? this.failFast() : database.stopped;
     while (error === null) {
       try {
-        await reader.catchUp();
-        return await this.#expireLeases(footprint, startedMs + expiryMsMax);
+        const tail = await reader.catchUp();
+        await this.#expireLeases(footprint, startedMs + expiryMsMax);
+        return tail;
       } catch (thrown) {
         const mayRetry = thrown instanceof DatabaseUnavailableError && clock.nowMs() < deadlineAtMs;
         error = database.stopped ?? database.outageError ?? (mayRetry ? null : thrown as Error);
@@ -110,7 +118,7 @@ export class ReadBarrier implements OnDemandState {
   }
 
   #linearizeUnlessOutage(footprint: Footprint | undefined): Promise<void> {
-    return this.linearize(footprint).catch((error) => {
+    return this.linearize({ footprint, acceptsDeposed: true }).catch((error) => {
       if (!isDatabaseFailure(error) || !this.#context.freshness.isBestEffort) throw error;
     });
   }

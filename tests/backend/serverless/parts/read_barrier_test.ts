@@ -31,7 +31,7 @@ function setUp(
       isFailing: true,
       error: null as Error | null,
       refresh: () => calls.push("prefetch"),
-      catchUp: () => take("read", context.reader.error),
+      catchUp: () => take("read", context.reader.error).then(() => ({ entries: [] })),
     },
     writer: {
       isRejected: false,

@@ -61,23 +61,13 @@ export class PrimaryFinder {
   }
 
   /** Whether the URL leads to more than one endpoint. */
-  get hasAlternatives(): boolean {
+  get #hasAlternatives(): boolean {
     return this.#settings.addresses.length > 1 || this.#hasSeveralIps;
   }
 
   /** Connects to a writable server, or else to the only server that is not a standby. */
   async connect(signal: AbortSignal): Promise<Client> {
     return (await this.#find(signal)).client;
-  }
-
-  /**
-   * Whether any server is writable now.
-   * @throws if none is, and a read-only one may be stale
-   */
-  async findsWritable(signal: AbortSignal): Promise<boolean> {
-    const { client, isReadOnly } = await this.#find(signal);
-    await disconnect(client, false);
-    return !isReadOnly;
   }
 
   async #find(signal: AbortSignal): Promise<Candidate> {
@@ -121,7 +111,7 @@ export class PrimaryFinder {
     const client = await this.#connector.connect(endpoint, search.signal);
     const needsWrites = this.#settings.values.target_session_attrs === "read-write";
     // With one endpoint, the check is left to the reads, which make it anyway.
-    if (!this.hasAlternatives && !needsWrites) return { client, endpoint, isReadOnly: false };
+    if (!this.#hasAlternatives && !needsWrites) return { client, endpoint, isReadOnly: false };
     const [role] = await withTimeLimit(
       runStatement(client, ROLE),
       this.#timeoutMs,

@@ -17,6 +17,10 @@ export interface Tables {
 /** The policy that marks a table as secured, so that an operator's later changes stay. */
 const POLICY = "kvorum_instances";
 
+/** Finds the schemas whose store the search path does not reach. */
+export const HIDDEN_TABLES = `SELECT relnamespace::regnamespace::text AS schema FROM pg_class
+  WHERE relname = 'kvorum_stores' AND relkind = 'r' AND NOT pg_table_is_visible(oid) ORDER BY oid`;
+
 /** @param schema A checked name, or undefined for the connection's search path. */
 export function tablesIn(schema: string | undefined): Tables {
   const prefix = schema === undefined ? "kvorum_" : `"${schema}".kvorum_`;
