@@ -60,9 +60,10 @@ export function denoKvLogStore(kv: Deno.Kv, options: DenoKvLogStoreOptions = {})
  * Opens a Deno KV database and returns a store in it.
  *
  * A local file is locked, readable by its owner only, and checked for lost writes against
- * `${path}.watermark`; move or delete that file together with the database. Without a path, or with
- * a URL, Deno chooses the database and this behaves like {@linkcode denoKvLogStore}.
+ * `${path}.watermark`; move or delete that file together with the database. With a URL or
+ * `":memory:"`, this behaves like {@linkcode denoKvLogStore}.
  *
+ * @throws {TypeError} If the path is missing or empty.
  * @throws {StorageCorruptedError} If the file is corrupted, or missing although it held data.
  * @throws {StorageLockedError} If another process uses the file.
  * @throws {StorageError} If the file cannot be opened, or `DENO_KV_DB_MODE` or
@@ -85,20 +86,26 @@ export function denoKvLogStore(kv: Deno.Kv, options: DenoKvLogStoreOptions = {})
  * await Deno.remove(directory, { recursive: true });
  * ```
  */
-export async function openDenoKvLogStore(path?: string): Promise<LogStore> {
+export async function openDenoKvLogStore(path: string): Promise<LogStore> {
+  // Safety: Deno would choose a file in its cache, which the next deployment lacks.
+  if (typeof path !== "string" || path === "") {
+    throw new TypeError(
+      "Invalid path of a Deno KV database: expected the name of a file. For Deno's default " +
+        "database, use denoKvLogStore(await Deno.openKv())",
+    );
+  }
   requireDeno();
   if (typeof Deno.openKv !== "function") {
     throw new StorageError(
       'Cannot open Deno KV: run Deno with --unstable-kv, or add "unstable": ["kv"] to deno.json',
     );
   }
-  const isLocalFile = path !== undefined && path !== ":memory:" && !/^https?:/.test(path);
+  const isLocalFile = path !== ":memory:" && !/^https?:/.test(path);
   if (isLocalFile) return new JournalLogStore(await openLocalDatabase(path, "serve"));
-  const description = path ?? "the Deno KV database";
   try {
-    return denoKvLogStore(await retryWhileLocked(() => Deno.openKv(path)), { description });
+    return denoKvLogStore(await retryWhileLocked(() => Deno.openKv(path)), { description: path });
   } catch (error) {
-    throw explainKvError(error, description);
+    throw explainKvError(error, path);
   }
 }
 

@@ -111,6 +111,12 @@ Deno.test("layOutNewFile() creates a database in which keys still expire", () =>
     });
   }));
 
+Deno.test("openDenoKvLogStore() refuses the path of an unset or empty variable", async () => {
+  for (const path of [undefined, null, ""]) {
+    await assertRejects(() => openDenoKvLogStore(path), TypeError, "await Deno.openKv()");
+  }
+});
+
 Deno.test("openDenoKvLogStore() keeps a log in memory", async () => {
   // Only the handle that created a database in memory can read it.
   const { openKv } = Deno;
