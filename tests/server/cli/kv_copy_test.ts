@@ -153,7 +153,11 @@ Deno.test("kvorum kv import and export", async (t) => {
       return Response.json({ version: 2, databaseId: "id", endpoints, token: "t", expiresAt: "" });
     });
     const url = `http://127.0.0.1:${source.addr.port}/stale`;
-    await assertRejects(() => run("import", "stale", url), Error, "not strongly consistent");
+    await assertRejects(
+      () => run("import", "stale", url, "--expire=none"),
+      Error,
+      "not strongly consistent",
+    );
   });
 
   await t.step("entries of a URL expire by their longest prefix, or cause a warning", async () => {
@@ -164,7 +168,9 @@ Deno.test("kvorum kv import and export", async (t) => {
       await fileWith((kv) => Promise.all(keys.map((k) => kv.set(k, 1)))),
     );
     const url = `${clientUrl}/kv/remote`;
-    assertMatch(await run("import", "permanent", url), /no copied entry expires.*--expire/);
+    await assertRejects(() => run("import", "refused", url), Error, "--expire none");
+    assertEquals(await keysOf(await openKv(client, "refused")), []);
+    assertEquals(await run("import", "permanent", url, "--expire=none"), "");
     const warnings = await run("import", "ruled", url, "--expire=a=1ms, a/b/=1h,typo=1h");
     assertEquals(warnings.trim(), "Warning: --expire: no entry has the prefix typo");
     const kv = await openKv(client, "ruled");
@@ -198,7 +204,7 @@ Deno.test("kvorum kv import and export", async (t) => {
       const { method, headers, url } = request;
       return await fetch(clientUrl + new URL(url).pathname, { method, headers, body });
     });
-    await run("import", "retried", `http://127.0.0.1:${proxy.addr.port}/kv/flaky`);
+    await run("import", "retried", `http://127.0.0.1:${proxy.addr.port}/kv/flaky`, "--expire=none");
     assertEquals(await keysOf(await openKv(client, "retried")), ["a"]);
   });
 

@@ -37,7 +37,8 @@ interface CopyOptions {
  * the source's. Safety: a key can end in a versionstamp, so a repeated one would overwrite an
  * entry.
  *
- * @throws {CommandError} if the target is not empty without `resumes`, or the databases differ
+ * @throws {CommandError} if the target is not empty without `resumes`, if the entries' expiry times
+ * are unknown, or if the databases differ
  */
 export async function copyDatabase(
   source: RawDatabase,
@@ -45,6 +46,13 @@ export async function copyDatabase(
   options: CopyOptions,
 ): Promise<Summary> {
   const { expiryRules, signal, onProgress, onWarning } = options;
+  // Safety: a session or a one-time code that loses its expiry stays valid for good.
+  if (!source.showsExpiry && !expiryRules.isGiven) {
+    throw new CommandError(
+      "The source does not show when its entries expire: give their lifetimes with " +
+        "--expire PREFIX=DURATION, or pass --expire none if no entry expires",
+    );
+  }
   await copyEntries(source, target, options);
   const copies = entriesOf(target, null, signal);
   const summary = await verifyCopy(entriesToCopy(source, null, options), copies, async (entry) => {
@@ -63,12 +71,6 @@ export async function copyDatabase(
   }
   for (const prefix of expiryRules.unusedPrefixes) {
     onWarning(`--expire: no entry has the prefix ${prefix}`);
-  }
-  if (!source.showsExpiry && expiryRules.isEmpty) {
-    onWarning(
-      "The source does not show expiry times, so no copied entry expires. To expire sessions and " +
-        "the like, copy into an empty database with --expire PREFIX=DURATION",
-    );
   }
   return summary;
 }

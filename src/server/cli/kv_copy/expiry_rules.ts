@@ -19,22 +19,21 @@ interface ExpiryRule {
 
 /** The expiry times of one copy. */
 export class ExpiryRules {
+  /** Whether the flag has a rule, or says that no entry expires. */
+  readonly isGiven: boolean;
   readonly #rules: readonly ExpiryRule[];
   readonly #unused: Set<ExpiryRule>;
 
   /**
-   * @param text `PREFIX=DURATION,…`, where slashes separate the string parts of a prefix.
+   * @param text `none`, or `PREFIX=DURATION,…`, where slashes separate the string parts of a prefix.
    * @throws {CommandError} if a rule is malformed
    */
   constructor(text: string, nowMs: number) {
-    this.#rules = partsOf(text).map((rule) => parseRule(rule, nowMs))
+    const parts = partsOf(text);
+    this.isGiven = parts.length > 0;
+    this.#rules = (parts.join() === "none" ? [] : parts).map((rule) => parseRule(rule, nowMs))
       .sort((a, b) => b.prefix.length - a.prefix.length);
     this.#unused = new Set(this.#rules);
-  }
-
-  /** Whether there is no rule. */
-  get isEmpty(): boolean {
-    return this.#rules.length === 0;
   }
 
   /** The prefixes that no entry has had so far. */
