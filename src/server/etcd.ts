@@ -38,8 +38,9 @@ export async function etcd(args: readonly string[]): Promise<number> {
   let signal: EndSignal | null = null;
   const code = await untilSignal((ending) => {
     ending.addEventListener("abort", () => signal = ending.reason, { once: true });
+    const environment = processEnvironment({ isEtcd: true });
     // etcd keeps all history by default.
-    return serve(args, processEnvironment(), ending, { compactsNearQuota: false });
+    return serve(args, environment, ending, { compactsNearQuota: false });
   });
   return signal === null || code !== 0 ? code : await exitBySignal(signal);
 }

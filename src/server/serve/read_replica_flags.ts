@@ -30,6 +30,7 @@ import type { TlsSettings } from "../../net/tls/settings.ts";
 import { noteUnsupported } from "../flags/unsupported_flags.ts";
 import { emptySettings, noteEmptyGuards } from "../flags/empty_guards.ts";
 import { refuseIgnoredVariables } from "../flags/ignored_variables.ts";
+import { isSet } from "../flags/environment.ts";
 
 const ADDRESS = "127.0.0.1:23790";
 
@@ -170,6 +171,10 @@ function readFlags(
   const flags = parseFlags(specs, [...inherited, ...args]);
   // A replica's data directory holds only a copy.
   const guarded = REPLICA_FLAGS.filter(({ name }) => name !== "data-dir");
-  refuseIgnoredVariables(guarded, (name) => flags.isGiven(name), (name) => !!environment(name));
+  refuseIgnoredVariables(
+    guarded,
+    (name) => flags.isGiven(name),
+    (name) => isSet(name, environment(name)),
+  );
   return flags;
 }

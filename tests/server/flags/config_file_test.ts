@@ -58,8 +58,8 @@ Deno.test("readConfigFile() overrides all other flags and environment variables"
   });
   assertEquals([options.name, options.learnersMax], ["file", 1]);
   assertEquals(options.notes.map(({ flags }) => flags), ["--name --data-dir"]);
-  assertEquals((await optionsOf("")).name, "default");
-  assertEquals((await optionsOf("", ["--exit-with-stdin"])).exitsWithStdin, true);
+  assertEquals((await optionsOf("{}")).name, "default");
+  assertEquals((await optionsOf("{}", ["--exit-with-stdin"])).exitsWithStdin, true);
 });
 
 Deno.test("readConfigFile() rejects invalid files", async () => {
@@ -227,4 +227,28 @@ Deno.test("a file of secrets is bounded, and spaces around a password get a warn
   for (const key of ["auth-root-password-file", "peer-secret-file"]) {
     await assertRejects(() => optionsOf(`${key}: ${path}`), CommandError, "limit of 1 MiB");
   }
+});
+
+Deno.test("parseServeOptions() refuses a file whose settings it does not read, except for etcd", async () => {
+  const path = `${tempDirectory()}/kvorum.yaml`;
+  const parse = (text: string, isEtcd = false) => {
+    Deno.writeTextFileSync(path, text);
+    return parseServeOptions(["--config-file", path], Object.assign(() => undefined, { isEtcd }));
+  };
+  const refusals = {
+    "": "is empty",
+    "\uFEFF# auth-root-password-file: secret\r\n": "is empty",
+    "---\n": "is empty",
+    "security:\n  root-password-file: secret": 'Unknown section "security"',
+    "auth: { enabled: true }": 'Unknown section "auth"',
+    "accounts:\n  - name: root\n    password: secret": 'Unknown section "accounts"',
+    "client-transport-security:\n  auth: { certificates: true }": "Unknown section",
+  };
+  for (const [text, message] of Object.entries(refusals)) {
+    await assertRejects(() => parse(text), CommandError, message);
+    assertEquals((await parse(text, true)).name, "default");
+  }
+  assertEquals((await parse("{}")).name, "default");
+  assertEquals((await parse("shared: &shared\n  name: n1\n<<: *shared")).name, "n1");
+  assertEquals((await parse("x:\n  y: &shared\n    name: n2\n<<: *shared")).name, "n2");
 });
