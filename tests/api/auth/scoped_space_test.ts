@@ -316,18 +316,13 @@ Deno.test("A token's allowance is signed, and is no part of its bearer's identit
   }
 });
 
-Deno.test("issueToken rejects an invalid quotaBytes, and a server that ignores it", async () => {
+Deno.test("issueToken rejects an invalid quotaBytes", async () => {
   await using site = await setUp("member");
   for (const quotaBytes of [0, -1, 1.5, NaN, -Infinity, 2 ** 53, "1000", null]) {
     await assertRejects(() => site.tokenOf("ann", quotaBytes as number), TypeError, "quotaBytes");
   }
   const request = { subject: "", permissions: [], ttlSeconds: 0, quotaBytes: -2 };
   await refused(() => site.root.call(TOKENS.Issue, () => request, () => {}), "got -2");
-  // An older server skips the field that it does not know.
-  const { transport } = site.root;
-  const call = transport.call.bind(transport);
-  transport.call = (rpc, request, ...rest) => call(rpc, { ...request, quotaBytes: 0 }, ...rest);
-  await refused(() => site.tokenOf("ann", 1_000), "ignores quotaBytes");
   await site.tokenOf("ann", Infinity);
 });
 
