@@ -18,6 +18,7 @@ import { TestCluster } from "../../src/testing/mod.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { BreakingCluster } from "../host/read_replica/breaking_cluster.ts";
 import { until } from "../support/until.ts";
+import { KvorumError } from "../../src/client/errors.ts";
 
 /** A member with `count` writes of `value` to the key "mode". */
 async function memberWith(value: string, count: number, identity: object = {}) {
@@ -90,16 +91,35 @@ Deno.test("mirror() notices on restart that its source was recreated and has pas
   using standby = new BreakingCluster();
   await using source = connect(address.dial);
   await using target = connect(standby.dial);
-  const step = async () => {
-    for await (const progress of mirror(source, target, { prefix: "m", progressKey: "at" })) {
+  const step = async (progressKey = "at") => {
+    for await (const progress of mirror(source, target, { prefix: "m", progressKey, all: true })) {
       return progress.type;
     }
   };
   await source.put("more", "only in the old cluster");
   await step();
   address.replace(await memberWith("new", 20));
-  assertEquals(await step(), "base");
-  assertEquals((await target.range({ prefix: "m" })).kvs.map((kv) => kv.text()), ["new"]);
+  const copies = async () => (await target.range({ prefix: "m" })).kvs.map((kv) => kv.text());
+  await assertRejects(step, KvorumError, "restored or recreated");
+  await source.compact((await source.put("other", "")).revision);
+  await assertRejects(step, KvorumError, "restored or recreated");
+  assertEquals(await copies(), ["old", "only in the old cluster"]);
+  assertEquals(await step("anew"), "base");
+  assertEquals(await copies(), ["new"]);
+});
+
+Deno.test("mirror() keeps its target when the source is recreated while it runs", async () => {
+  using address = new Address(await memberWith("old", 3));
+  using standby = new BreakingCluster();
+  await using source = connect(address.dial);
+  await using target = connect(standby.dial);
+  await source.put("more", "only in the old cluster");
+  const steps = mirror(source, target, { all: true });
+  await steps.next();
+  address.replace(await memberWith("new", 1));
+  await assertRejects(() => steps.next(), KvorumError, "restored or recreated");
+  const { kvs } = await target.range({ all: true });
+  assertEquals(kvs.map((kv) => kv.text()), ["old", "only in the old cluster"]);
 });
 
 Deno.test("Watch resumes on a lagging member, and keeps waiting for a future start revision", async () => {

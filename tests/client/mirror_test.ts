@@ -4,6 +4,7 @@ import { MultiplexServer } from "../support/multiplex_server.ts";
 import {
   connect,
   type KvorumClient,
+  KvorumError,
   mirror,
   type MirrorOptions,
   type MirrorProgress,
@@ -54,7 +55,7 @@ Deno.test("mirror() copies missing keys, deletes extra ones, and then applies ch
     await target.put("x/0", "stale");
     await target.put("x/9", "stale");
     await target.put("y", "untouched");
-    const steps = mirror(source, target, { prefix: "a/", destPrefix: "x/" });
+    const steps = mirror(source, target, { prefix: "a/", destPrefix: "x/", all: true });
     const base = (await steps.next()).value;
     assertEquals(base, { type: "base", revision: 4, puts: 1, deletes: 2 });
     await source.txn().do(op.put("a/3", "three"), op.delete("a/1"), op.put("b", "2")).commit();
@@ -62,6 +63,40 @@ Deno.test("mirror() copies missing keys, deletes extra ones, and then applies ch
     assertEquals(change, { type: "change", revision: 5, puts: 1, deletes: 1 });
     await steps.return();
     assertEquals(await contents(target), { "x/2": "two", "x/3": "three", y: "untouched" });
+  }));
+
+Deno.test("mirror() writes nothing on a first run if the target has keys of its own", () =>
+  withTwo(async (source, target) => {
+    // The copies that precede the target's own key fill several transactions.
+    await Promise.all(Array.from({ length: 300 }, (_, i) => source.put(`k/a${i}`, "")));
+    await target.put("k/z", "own");
+    const steps = mirror(source, target, { prefix: "k/", progressKey: "at" });
+    await assertRejects(() => steps.next(), KvorumError, "{ all: true }");
+    assertEquals(await contents(target), { "k/z": "own" });
+  }));
+
+Deno.test("mirror() deletes what an interrupted first run has copied, if the source has", () =>
+  withTwo(async (source, target) => {
+    const options = { prefix: "k", progressKey: "at" };
+    for (const key of ["k1", "k2"]) await source.put(key, "x".repeat(500_000));
+    const resume = intercept(target, async (method, _request, send) => {
+      const isLate = method.retry !== "always" && await target.get("k1") !== null;
+      if (isLate) throw new KvorumError("UNAVAILABLE", "no connection");
+      return await send();
+    });
+    await assertRejects(() => mirror(source, target, options).next(), KvorumError, "no connection");
+    resume();
+    await mirrorUntil(source, target, (await source.delete("k1")).revision, options);
+    assertEquals(Object.keys(await contents(target, "k")), ["2"]);
+  }));
+
+Deno.test("mirror() keeps the keys that the source lacks at a revision stored without its identity", () =>
+  withTwo(async (source, target) => {
+    for (const key of ["k1", "k2"]) await source.put(key, "");
+    await target.txn().do(op.put("k0", "last copy"), op.put("at", "2")).commit();
+    const steps = mirror(source, target, { prefix: "k", progressKey: "at", all: true });
+    await assertRejects(() => steps.next(), KvorumError, "a new progressKey");
+    assertEquals(await contents(target), { at: "2", k0: "last copy" });
   }));
 
 Deno.test("mirror() resumes from its progress key, and compares again after a compaction", () =>
@@ -104,7 +139,9 @@ Deno.test("mirror() compares again if the stored progress is invalid or ahead of
     for (const progress of ["1000", "not a number", "-1"]) {
       await target.put("progress", progress);
       const [{ type }] = await mirrorUntil(source, target, 2, options);
-      assertEquals([type, await contents(target)], ["base", { k: "1", progress: "2" }]);
+      assertEquals(type, "base");
+      assertEquals(await contents(target, "k"), { "": "1" });
+      assertEquals((await target.get("progress"))?.text(), "2");
     }
   }));
 
@@ -141,7 +178,8 @@ Deno.test("mirror() splits a large revision into transactions within the server'
     const change = (await good.next()).value;
     assertEquals(change?.deletes, 512);
     await good.return();
-    assertEquals(await contents(target), { at: `${revision}` });
+    assertEquals(await contents(target, "m"), {});
+    assertEquals((await target.get("at"))?.text(), `${revision}`);
   }));
 
 Deno.test("mirror() stores its progress only once the target has all the data", () =>
@@ -176,7 +214,7 @@ Deno.test("mirror() makes any target equal to the source", () =>
         withTwo(async (source, target) => {
           for (const [key, value] of Object.entries(ours)) await source.put(`s/${key}`, value);
           for (const [key, value] of Object.entries(theirs)) await target.put(`t/${key}`, value);
-          await mirrorUntil(source, target, 1, { prefix: "s/", destPrefix: "t/" });
+          await mirrorUntil(source, target, 1, { prefix: "s/", destPrefix: "t/", all: true });
           assertEquals(await contents(target, "t/"), await contents(source, "s/"));
         }),
     ),

@@ -322,9 +322,10 @@ export const KEY_ROWS: Table = {
     ["{ prefix, destPrefix: '', all }", mirrored({ prefix: "log/", destPrefix: "", all: true }), {
       leaves: "9",
     }],
-    ["{ prefix }", mirrored({ prefix: "log/" }), { leaves: "a,log/9,z" }],
-    ["{ prefix: '', destPrefix }", mirrored({ prefix: "", destPrefix: "z" }), {
-      leaves: "a,log/1,log/2,log/3,zlog/9",
+    ["{ prefix }", mirrored({ prefix: "log/" }), { fails: "{ all: true }" }],
+    ["{ prefix, all }", mirrored({ prefix: "log/", all: true }), { leaves: "a,log/9,z" }],
+    ["{ prefix: '', destPrefix }", mirrored({ prefix: "", destPrefix: "z/" }), {
+      leaves: "a,log/1,log/2,log/3,z,z/log/9",
     }],
     ["{ all: true }", mirrored({ all: true }), { leaves: "log/9" }],
   ],

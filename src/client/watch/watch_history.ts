@@ -48,12 +48,36 @@ export class HistoryChangedError extends KvorumError {
   }
 }
 
+/** What tells one cluster's history from that of its restore or recreation. */
+export interface HistoryIdentity {
+  readonly clusterId: bigint;
+  /** Empty on etcd. */
+  readonly members: readonly MemberInstance[];
+}
+
+/** Whether two identities certainly belong to different histories. */
+export function isOtherHistory(before: HistoryIdentity, now: HistoryIdentity): boolean {
+  // `instance` identifies a member's storage, and never changes. Lists without a common member
+  // prove nothing: all members may have been replaced one by one.
+  const matches = now.members.flatMap(({ memberId, instance }) =>
+    before.members.filter((old) => old.memberId === memberId).map((old) =>
+      old.instance === instance
+    )
+  );
+  return matches.length > 0 && !matches.includes(true) || before.clusterId !== now.clusterId;
+}
+
 /** Checks that each stream of a watch continues the history of the previous ones. */
 export class WatchHistory {
   /** The highest revision that a server has reported. A requested start revision does not count. */
   revision = 0;
   #clusterId = 0n;
   #members: readonly MemberInstance[] = [];
+
+  /** The identity that the streams so far have reported. */
+  get identity(): HistoryIdentity {
+    return { clusterId: this.#clusterId, members: this.#members };
+  }
 
   /**
    * Checks the first response of a stream.
@@ -69,17 +93,8 @@ export class WatchHistory {
   ): Promise<void> {
     const { clusterId = 0n, revision = 0 } = header ?? {};
     const members = history?.members ?? this.#members;
-    // `instance` identifies a member's storage, and never changes. Lists without a common member
-    // prove nothing: all members may have been replaced one by one.
-    const matches = members.flatMap(({ memberId, instance }) =>
-      this.#members.filter((old) => old.memberId === memberId).map((old) =>
-        old.instance === instance
-      )
-    );
-    const isRecreated = matches.length > 0 && !matches.includes(true);
-    if (isRecreated || clusterId !== (this.#clusterId ||= clusterId)) {
-      throw new HistoryChangedError();
-    }
+    this.#clusterId ||= clusterId;
+    if (isOtherHistory(this.identity, { clusterId, members })) throw new HistoryChangedError();
     if (revision < this.revision) {
       // Either this server lags or the revision is lost. A linearizable read at it tells which.
       const request = create(RangeRequest, { key, revision: this.revision, countOnly: true });
