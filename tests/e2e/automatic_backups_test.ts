@@ -107,7 +107,7 @@ for (const store of ["--backend sqlite:app.db", "--backend sqlite:app.db --backe
     assert((await machine.server.end("SIGTERM")).success);
     assertMatch(
       await machine.run("kvorum snapshot status new/backups"),
-      /-r2\.snapshot .*\nrevision +2\n/,
+      /-r2-h\w{8}-auto\.snapshot .*\nrevision +2\n/,
     );
   });
 }

@@ -20,7 +20,7 @@ Deno.test("kvorum doctor reports a member whose disk is nearly full", {
   assertMatch(text, /CRITICAL \[disk-space\] Disk of n1 has [\d.]+ MB free/);
 });
 
-Deno.test("a member stops a backup midway, before it fills the disk", {
+Deno.test("a member refuses a backup that would fill the disk, and says how much room it needs", {
   ignore: !canMount,
 }, async () => {
   await using cluster = new LocalCluster(1);
@@ -36,5 +36,8 @@ Deno.test("a member stops a backup midway, before it fills the disk", {
     'head -c 88M /dev/zero > "$0/filler" && exec "$@"';
   const backups = `${cluster.dataDir(member)}-backups`;
   member.start([...OWN_MOUNTS, "sh", "-c", script, backups, ...KVORUM, "--backup", backups]);
-  assertMatch(await member.line("server/backup"), /its disk is nearly full, with 8\.\d MB free/);
+  assertMatch(
+    await member.line("server/backup"),
+    /nearly full, and needs [\d.]+ MB more room: 12\.\d MB are free/,
+  );
 });

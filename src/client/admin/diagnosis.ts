@@ -1,6 +1,7 @@
 /** Combines what the members report into one diagnosis, for `kvorum doctor` and the dashboard. */
 import { formatAge } from "../../base/format_age.ts";
 import { reportsCondition, reportsHostCondition } from "../../proto/conditions.ts";
+import { reportedProblem } from "../../proto/maintenance.ts";
 import type { Problem, Status } from "./maintenance.ts";
 
 /** An error that reports a gateway's status, which shows that the URL and its TLS are right. */
@@ -70,6 +71,11 @@ export function describeBackups(reports: readonly MemberReport[]): string {
   return `Newest backup: ${backup.ageMs === null ? "none" : `${formatAge(backup.ageMs)} ago`}`;
 }
 
+/** What the members note about destinations of backups that work, each once. */
+export function backupNotes(reports: readonly MemberReport[]): string[] {
+  return [...new Set(reports.flatMap(({ status }) => status?.backup?.notes ?? []))];
+}
+
 /** Finds two endpoints that belong to different clusters, whether or not their IDs differ. */
 function findSplit(reports: readonly MemberReport[]): Problem | null {
   const reached = reports.filter(({ status }) => status !== null);
@@ -102,14 +108,7 @@ function evidenceOfSplit(one: MemberReport, other: MemberReport): string | null 
 /** etcd and embedded members report only etcd's error strings. */
 function problemsOf({ problems, errors, memberId }: Status): readonly Problem[] {
   if (problems.length > 0) return problems;
-  const advice = 'Run "kvorum status --cluster" and check the members\' logs.';
-  return errors.map((message) => ({
-    kind: "reported",
-    severity: "critical",
-    memberId,
-    message,
-    advice,
-  }));
+  return errors.map((message) => reportedProblem(memberId, message));
 }
 
 function isolated(problem: Problem): Problem {

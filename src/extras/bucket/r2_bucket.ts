@@ -33,6 +33,8 @@ export interface R2Binding {
 
 /** Ref: "Error codes" in R2's documentation. */
 const NO_SUCH_BUCKET = 10006;
+/** The upload was completed or aborted. */
+export const NO_SUCH_UPLOAD = 10024;
 const TOO_MANY_REQUESTS = 10058;
 /** The causes of permanent failures, by R2's error code. */
 const CAUSES: ReadonlyMap<number, string> = new Map([
@@ -40,6 +42,7 @@ const CAUSES: ReadonlyMap<number, string> = new Map([
   [10003, "the binding has no permission for the bucket"],
   [10005, "the bucket's name is invalid; check the binding's bucket_name"],
   [NO_SUCH_BUCKET, "the bucket does not exist; check the binding's bucket_name"],
+  [NO_SUCH_UPLOAD, "the upload was aborted, by a later backup or a lifecycle rule"],
   [10042, "the account has no R2 subscription"],
   [10069, "a lock rule of the bucket covers the store's objects; remove it"],
 ]);
@@ -96,18 +99,28 @@ export class R2Bucket implements Bucket {
   /** A binding's requests cannot be cancelled. */
   close(): void {}
 
-  /** Awaits a request, and classifies its failure by the code that ends R2's message. */
+  /** Awaits a request, and classifies its failure. */
   async #outcome<T>(request: Promise<T>): Promise<T> {
     try {
       const result = await request;
       this.#hasResponded = true;
       return result;
     } catch (cause) {
-      const code = Number(/\((\d+)\)\s*$/.exec(messageOf(cause))?.[1]);
-      if (code === TOO_MANY_REQUESTS) throw new BusyKeyError(messageOf(cause), { cause });
-      if (code === NO_SUCH_BUCKET && this.#hasResponded) throw erasedError();
-      if (!CAUSES.has(code)) throw cause;
-      throw new DatabaseRejectedError(`${CAUSES.get(code)} (R2 error ${code})`, { cause });
+      if (r2CodeOf(cause) === NO_SUCH_BUCKET && this.#hasResponded) throw erasedError();
+      throw r2ErrorOf(cause);
     }
   }
+}
+
+/** The code that ends the message of R2's error, or NaN. */
+export function r2CodeOf(error: unknown): number {
+  return Number(/\((\d+)\)\s*$/.exec(messageOf(error))?.[1]);
+}
+
+/** Tells the failures that a retry can fix from those that it cannot. */
+export function r2ErrorOf(cause: unknown): unknown {
+  const code = r2CodeOf(cause);
+  if (code === TOO_MANY_REQUESTS) return new BusyKeyError(messageOf(cause), { cause });
+  if (!CAUSES.has(code)) return cause;
+  return new DatabaseRejectedError(`${CAUSES.get(code)} (R2 error ${code})`, { cause });
 }

@@ -117,6 +117,16 @@ export function s3SettingsOf(location: string, options: S3Options): S3Settings {
   };
 }
 
+/**
+ * A folder in a bucket, with the characters that its URL allows, and a final slash.
+ * @throws {TypeError} if it is invalid
+ */
+export function prefixOf(folder: unknown): string {
+  const [, , path, query] = BUCKET_URL.exec(`s3://bucket/${folder}`) ?? [];
+  if (typeof folder === "string" && path && query === undefined) return `${path.slice(1)}/`;
+  throw new TypeError('Invalid option prefix: use letters, digits, "_", ".", "=", "-" and slashes');
+}
+
 /** A key's ID implies `aws:kms`. */
 function encryptionHeaders(parameters: URLSearchParams): Record<string, string> {
   const keyId = parameters.get("sse_kms_key_id");

@@ -11,6 +11,7 @@
  */
 export * from "../../client/mod.ts";
 export { restoreStore } from "./backup.ts";
+export type { Backups, ListedBackup, ReadBackupOptions } from "../../backend/backups.ts";
 export type { BackupSource } from "../../backend/serverless/snapshots/backup_source.ts";
 export type {
   Append,

@@ -1,5 +1,6 @@
 // @ts-types="./workers.d.ts"
 import { DurableObject } from "cloudflare:workers";
+import type { ListedBackup } from "../../backend/backups.ts";
 import { checkFunction } from "../../client/calls/arguments.ts";
 import type { KvorumClient } from "../../client/client.ts";
 import type { ClaimedJob, TypedJob } from "../../extras/jobs/worker/handler.ts";
@@ -141,6 +142,18 @@ export class KvorumObject extends DurableObject {
    * retried. Unlike `alarm`, it is not called for the store's own work.
    */
   onAlarm(): void | Promise<void> {}
+
+  /**
+   * Takes a backup for the option `backup`, if one is due. The object's alarm does so too, so call
+   * it only to wait for the outcome, for example on a stub from a cron trigger.
+   *
+   * @returns The new backup, or null if none was due or the object has no store.
+   * @throws {TypeError} if the option is not set
+   * @throws {KvorumError} with code `UNAVAILABLE` if the backup fails
+   */
+  backUpIfDue(): Promise<ListedBackup | null> {
+    return this.#host.backUpIfDue();
+  }
 
   /**
    * Checks every page of the store, and backs up what is readable; see {@linkcode Salvage}. Call it

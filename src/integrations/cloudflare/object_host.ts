@@ -6,6 +6,9 @@ import { PagedMachine } from "../../core/state_machine/paged/paged_machine.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { logFailure } from "../../backend/serverless/options.ts";
 import { type Salvage, salvageOf, salvageStore } from "../../host/serverless/salvage.ts";
+import type { ListedBackup } from "../../backend/backups.ts";
+import { noBackupsError, planOf } from "../../host/backups/plan.ts";
+import { BackupTask } from "./alarm/backup_task.ts";
 import { type DeclaredTask, ObjectTasks } from "./alarm/object_tasks.ts";
 import { queueTaskName } from "./alarm/queue_task.ts";
 import { UnattendedQueues } from "./alarm/unattended_queues.ts";
@@ -47,6 +50,8 @@ export class ObjectHost {
   readonly #catchUpTurn: CatchUpTurn;
   /** Set by `deleteForGood`. It counts only while there is no store, so a restore overrides it. */
   readonly #tombstone: ObjectNote<true>;
+  /** Null without the option `backup`. */
+  readonly #backups: BackupTask | null;
   #opening: Promise<ObjectStore> | null = null;
   /** The first part of `#opening`, until the log is loaded. */
   #loading: Promise<void> | null = null;
@@ -85,6 +90,14 @@ export class ObjectHost {
         onWarning: (error) => this.#warn(error),
       }),
     );
+    const plan = planOf(context.options?.backup);
+    this.#backups = plan && new BackupTask({
+      plan,
+      note: new ObjectNote(storage, "backup"),
+      openStore: () => this.openIfExists(),
+      onWarning: (error) => this.#warn(error),
+    });
+    if (this.#backups !== null) this.tasks.declare(this.#backups);
     this.#sections = new CriticalSections(state, {
       isStoreOpen: () => this.#opening !== null,
       loading: () => this.#loading,
@@ -196,6 +209,17 @@ export class ObjectHost {
     await this.open();
   }
 
+  /** Implements `KvorumObject.backUpIfDue`. */
+  async backUpIfDue(): Promise<ListedBackup | null> {
+    if (this.#backups === null) throw noBackupsError();
+    if (this.#sections.ended !== null) {
+      throw new TypeError("Cannot back up inside a transaction or blockConcurrencyWhile");
+    }
+    const store = await this.openIfExists();
+    if (store === null) return null;
+    return await this.#backups.backUpIfDue(store).finally(() => this.tasks.alarm.update());
+  }
+
   /** Implements `KvorumObject.salvageStore`. */
   async salvage(): Promise<Salvage> {
     const { state: { storage }, options } = this.#context;
@@ -276,6 +300,7 @@ export class ObjectHost {
       .then((store) => {
         if (stopped.aborted) return store;
         this.#hasOpened = true;
+        this.#backups?.resume(store);
         return this.tasks.attach(store);
       });
     // After a failure, the next event opens the store again.

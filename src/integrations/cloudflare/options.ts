@@ -1,4 +1,5 @@
 import { checkBasePath } from "../../api/base_path.ts";
+import type { Backups } from "../../backend/backups.ts";
 import type { StoreEvent } from "../../backend/serverless/events.ts";
 import { checkCacheBytes, PAGED_QUOTA_BYTES } from "../../backend/serverless/paged/page_storage.ts";
 import { checkOptions, type OptionList } from "../../platform/options.ts";
@@ -44,6 +45,19 @@ export interface ObjectOptions {
    */
   readonly quotaBytes?: number;
   /**
+   * The most operations in one transaction, from 1 to 10,000.
+   *
+   * @default {128}
+   */
+  readonly maxTxnOps?: number | undefined;
+  /**
+   * Where the store backs itself up: the result of `bucketBackups`. The object's alarm takes the
+   * backups, and wakes the object once per interval.
+   *
+   * @default {none}
+   */
+  readonly backup?: Backups | undefined;
+  /**
    * The memory for cached pages, in bytes. Several objects may share an isolate's 128 MB.
    *
    * @default {8388608} (8 MiB)
@@ -73,6 +87,8 @@ const OPTIONS: OptionList<ObjectOptions> = {
   cors: "any",
   basePath: "any",
   quotaBytes: "any",
+  maxTxnOps: "any",
+  backup: "any",
   cacheBytes: "any",
   retainedRevisions: "any",
   featureLevel: "any",

@@ -4,6 +4,7 @@
  *
  * @module
  */
+export type { Backups, ListedBackup, ReadBackupOptions } from "../../backend/backups.ts";
 export type { StoreEvent } from "../../backend/serverless/events.ts";
 export * from "./client.ts";
 export { KvorumObject } from "./kvorum_object.ts";

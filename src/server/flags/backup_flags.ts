@@ -1,5 +1,6 @@
 import { CommandError } from "../../base/command_error.ts";
-import type { Cipher } from "../serve/backups/age.ts";
+import type { Cipher } from "../../host/backups/age.ts";
+import { type BackupPlan, planOf } from "../../host/backups/plan.ts";
 import { durationFlag, type FlagSpec, type FlagValues, partsOf, textFlag } from "./flags.ts";
 
 /** A flag that names the recipients of backups. It may be repeated, as in the `age` program. */
@@ -20,19 +21,12 @@ export const BACKUP_FLAGS: readonly FlagSpec[] = [
   recipientFlag("backup-recipient"),
 ];
 
-/** Where and how often a member backs up. */
-export interface BackupSettings {
-  /** Not validated, because an unusable destination must not stop a member. */
-  readonly destination: string;
-  readonly intervalMs: number;
-  readonly encrypt: Cipher | null;
-}
-
 /**
- * Reads the flags. Returns null without `--backup`.
+ * Reads the flags. Returns null without `--backup`. The destination is not validated, because an
+ * unusable one must not stop a member.
  * @throws {CommandError}
  */
-export async function parseBackup(flags: FlagValues): Promise<BackupSettings | null> {
+export async function parseBackup(flags: FlagValues): Promise<BackupPlan | null> {
   const destination = flags.get("backup");
   if (destination === "") {
     const orphan = ["backup-interval", "backup-recipient"].find((name) => flags.isGiven(name));
@@ -43,8 +37,13 @@ export async function parseBackup(flags: FlagValues): Promise<BackupSettings | n
   if (flags.clamped.some(({ flag }) => flag === "backup-interval")) {
     throw new CommandError("--backup-interval must be from 1s to 596h, with a unit, as in 30m");
   }
-  const encrypt = await parseRecipients(flags, "backup-recipient");
-  return { destination, intervalMs: flags.durationMs("backup-interval"), encrypt };
+  const isEncrypted = await parseRecipients(flags, "backup-recipient") !== null;
+  // This would slow down the start of every member without backups.
+  const { backupsAt } = await import("../serve/backups/flag_plan.ts");
+  return planOf(backupsAt(destination, {
+    intervalMs: flags.durationMs("backup-interval"),
+    ...isEncrypted && { recipients: partsOf(flags.get("backup-recipient")) },
+  }));
 }
 
 /**
@@ -58,6 +57,6 @@ export async function parseRecipients(flags: FlagValues, name: string): Promise<
   if (recipients.length === 0) {
     throw new CommandError(`--${name} is empty: give it a value, or omit it`);
   }
-  const { encryptionFor } = await import("../serve/backups/age.ts");
-  return encryptionFor(recipients, name);
+  const { encryptionFor } = await import("../../host/backups/age.ts");
+  return encryptionFor(recipients, `--${name}`);
 }

@@ -1,4 +1,5 @@
 import { closeSync, openSync, readSync } from "node:fs";
+import { peek } from "../../platform/peek.ts";
 
 /**
  * Far above any configuration or secret. The YAML parser blocks the process, and needs up to 60
@@ -19,8 +20,23 @@ export function readBounded(path: string): Uint8Array {
       if (count === 0) return bytes.slice(0, length);
       length += count;
     }
-    throw new RangeError(`it exceeds the limit of ${FILE_BYTES_MAX / 1_048_576} MiB`);
+    throw tooLarge();
   } finally {
     closeSync(descriptor);
   }
+}
+
+/**
+ * The same for a stream, such as standard input.
+ * @throws {RangeError} if it exceeds 1 MiB
+ */
+export async function readBoundedStream(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  await using resources = new AsyncDisposableStack();
+  const { start } = await peek(input, FILE_BYTES_MAX + 1, resources);
+  if (start.length > FILE_BYTES_MAX) throw tooLarge();
+  return start;
+}
+
+function tooLarge(): RangeError {
+  return new RangeError(`it exceeds the limit of ${FILE_BYTES_MAX / 1_048_576} MiB`);
 }

@@ -5,6 +5,7 @@ import {
   REQUEST_BYTES_MAX,
   REQUEST_OVERHEAD_BYTES,
   TIMER_MS_MAX,
+  TXN_OPERATIONS_LIMIT,
   TXN_OPERATIONS_MAX,
 } from "../../base/limits.ts";
 import type { Http2Limits } from "../../net/http2/limits.ts";
@@ -18,8 +19,6 @@ import type { TrustedProxies } from "../../net/sockets/trusted_proxies.ts";
 /** HTTP/2's own limit on streams. */
 const STREAMS_MAX = 2 ** 31 - 1;
 const DELAYS_HEARTBEATS = "larger requests would delay heartbeats and cause elections";
-/** A transaction is applied in one step, which delays heartbeats: this many puts take 0.2 s. */
-const TXN_OPERATIONS_LIMIT = 10_000;
 /** Ref: etcd v3rpc/watch.go. */
 const PROGRESS_INTERVAL_MS_MIN = 100;
 

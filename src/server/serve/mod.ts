@@ -13,6 +13,7 @@ import { checkRuntime } from "./program.ts";
 // Fails at import on a runtime that is too old.
 checkRuntime();
 
+export type { Backups, ListedBackup, ReadBackupOptions } from "../../backend/backups.ts";
 export { CommandError } from "../../base/command_error.ts";
-export { serve } from "./serve.ts";
+export { serve, type ServeSettings } from "./serve.ts";
 export { start } from "./start.ts";

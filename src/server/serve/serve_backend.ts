@@ -1,4 +1,5 @@
 /** `kvorum serve --backend`: one instance of a serverless store behind the usual client ports. */
+import { dirname } from "node:path";
 import type { Stoppable } from "../../base/clock.ts";
 import { formatId } from "../../base/ids.ts";
 import { compactCommand } from "../../core/state_machine/own_commands.ts";
@@ -13,8 +14,7 @@ import type { StoreEvent } from "../../backend/serverless/events.ts";
 import { DEFAULT_SETTINGS } from "../../backend/serverless/options.ts";
 import { SharedLog, type SharedLogOptions } from "../../backend/serverless/shared_log.ts";
 import { VERSION } from "../../version.ts";
-import { BackupMonitor } from "./backups/backup_monitor.ts";
-import { BackupSchedule } from "./backups/backup_schedule.ts";
+import { serverBackups } from "./backups/server_backups.ts";
 import { asCommandError, openBackendDatabase } from "./data/backend_database.ts";
 import type { BackendSettings } from "../flags/backend_flags.ts";
 import { reasonOf } from "../../base/command_error.ts";
@@ -76,18 +76,18 @@ export async function serveBackend(
   metrics.follow(log);
   const streams = new AbortController();
   const tokens = makeTokens(log);
-  const monitor = new BackupMonitor(log, options.backup?.intervalMs ?? null);
-  metrics.metrics.add(...monitor.metrics());
+  const isLocal = backend.kind === "sqlite" || backend.kind === "file";
+  const dataDir = isLocal ? dirname(backend.location) : null;
+  await using backups = serverBackups(options.backup, log, dataDir, logger, metrics.metrics);
   const opened = openWhenReady(clients, log, options, logger, () => {
     clients.serve(
       clientHandlers(log, options, logger, metrics.metrics, streams.signal, audit, tokens, {
-        backups: monitor,
+        ...backups && { backups: backups.monitor },
       }),
     );
   });
   await opened;
-  await using backups = options.backup &&
-    new BackupSchedule(options.backup, { backend: log, opened, monitor, logger });
+  backups?.start(opened);
   if (notifySocket !== "") await notifyServiceManager(notifySocket, logger);
   const timers = [PLATFORM_CLOCK.every(DAY_MS, noteFiles)];
   if (compaction?.mode === "periodic") timers.push(compactPeriodically(log, compaction, logger));

@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { StorageError } from "../errors.ts";
 import { JournalLogStore } from "../journal/journal_log_store.ts";
 import type { LogStore } from "../log_store.ts";
@@ -101,7 +102,10 @@ export async function openDenoKvLogStore(path: string): Promise<LogStore> {
     );
   }
   const isLocalFile = path !== ":memory:" && !/^https?:/.test(path);
-  if (isLocalFile) return new JournalLogStore(await openLocalDatabase(path, "serve"));
+  if (isLocalFile) {
+    const store = new JournalLogStore(await openLocalDatabase(path, "serve"));
+    return Object.assign(store, { localPath: resolve(path) });
+  }
   try {
     return denoKvLogStore(await retryWhileLocked(() => Deno.openKv(path)), { description: path });
   } catch (error) {

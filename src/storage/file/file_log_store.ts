@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { StorageError } from "../errors.ts";
 import { JournalLogStore } from "../journal/journal_log_store.ts";
 import type { LogStore } from "../log_store.ts";
@@ -42,7 +43,8 @@ export function fileLogStore(directory: string, options: FileLogStoreOptions = {
   if (!directory) throw new TypeError("Invalid directory: fileLogStore requires a path");
   options = checkOptions(options, { segmentBytes: "any" });
   rejectServerDirectory(directory);
-  return new JournalLogStore(directoryMedium(directory, options));
+  const store = new JournalLogStore(directoryMedium(directory, options));
+  return Object.assign(store, { localPath: resolve(directory) });
 }
 
 /**

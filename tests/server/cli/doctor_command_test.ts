@@ -76,8 +76,8 @@ Deno.test("kvorum doctor --json has the age of the newest backup", async () => {
   for (
     const [reported, expected] of [
       [undefined, undefined],
-      [{ exists: false, ageMs: 0, error: "" }, { ageMs: null }],
-      [{ exists: true, ageMs: 90_000, error: "" }, { ageMs: 90_000 }],
+      [{ exists: false, ageMs: 0, error: "", notes: [] }, { ageMs: null }],
+      [{ exists: true, ageMs: 90_000, error: "", notes: [] }, { ageMs: 90_000 }],
     ]
   ) {
     status = reported;

@@ -7,11 +7,11 @@ import {
 } from "@std/assert";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import fs from "node:fs";
-import { decryptionWith, encryptionFor } from "../../../src/server/serve/backups/age.ts";
+import { decryptionWith, encryptionFor } from "../../../src/host/backups/age.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { ServedMember } from "../../support/served_member.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
-import { backupAt } from "../serve/backups/snapshots.ts";
+import { backupAt } from "../../host/backups/snapshots.ts";
 import { CliRunner } from "./fake_terminal.ts";
 
 async function newKey(path: string): Promise<{ identity: string; recipient: string }> {
@@ -62,7 +62,7 @@ Deno.test("decryptionWith() does not report a failed read as corruption", async 
   const { identity, recipient } = await newKey(`${tempDirectory()}/key`);
   const plain = new Blob([new Uint8Array(200_000)]).stream();
   const chunks = await Array.fromAsync(encryptionFor([recipient], "recipient")(plain));
-  const decrypt = decryptionWith([{ path: "key", text: identity }]);
+  const decrypt = decryptionWith([{ subject: "The key", text: identity }]);
   for (const count of [0, 3]) {
     const interrupted = async function* () {
       yield* chunks.slice(0, count);
@@ -146,7 +146,7 @@ Deno.test("kvorum snapshot restore never falls back to another backup of a desti
   const restore = `snapshot restore ${dir} --data-dir ${dir}/data`;
   assertStringIncludes(await cli.fails(restore), "There is no verified backup");
   const { path } = JSON.parse(await cli.succeeds(`snapshot backup ${dir} --json`));
-  const corrupted = path.replace(/kvorum-\d{4}(?=\d{4}T)/, "kvorum-2999");
+  const corrupted = path.replace(/\d{3}Z(.*)-r1/, "999Z$1-r2");
   fs.writeFileSync(corrupted, fs.readFileSync(path).subarray(0, -1));
   assertStringIncludes(await cli.fails(restore), `${corrupted} is corrupted`);
   const foreign = `${dir}/${backupAt(1, 1, 0xabcn).name}`;
@@ -154,4 +154,66 @@ Deno.test("kvorum snapshot restore never falls back to another backup of a desti
   const { code, stderr } = await cli.run(restore.split(" "));
   assertEquals([code, stderr.match(/\S+\.snapshot/g)], [1, [foreign, corrupted]]);
   assert(!fs.existsSync(`${dir}/data`));
+});
+
+Deno.test("decryptionWith() refuses an endless header after its first MiB", async () => {
+  const { identity } = await newKey(`${tempDirectory()}/key`);
+  const decrypt = decryptionWith([{ subject: "The key", text: identity }]);
+  for (const [start, line] of [["v1\n", "x"], ["v1\n", "-> X25519 a\n\n"], ["v1\n\n--- ", "x"]]) {
+    let readBytes = 0;
+    const endless = async function* () {
+      yield new TextEncoder().encode(`age-encryption.org/${start}`);
+      const chunk = new TextEncoder().encode(line.repeat(10_000));
+      for (;; readBytes += chunk.length) yield chunk;
+    };
+    await assertRejects(() => Array.fromAsync(decrypt(endless())), Error, "no complete header");
+    assert(readBytes <= 1_048_576, `${readBytes}`);
+  }
+});
+
+Deno.test("kvorum snapshot status refuses a large identity, and names an armored file", async () => {
+  const cli = new CliRunner("http://127.0.0.1:1");
+  const dir = tempDirectory();
+  const large = "#".repeat(1_048_577);
+  fs.writeFileSync(`${dir}/large`, large);
+  for (const path of [`${dir}/large`, "-"]) {
+    const error = await cli.fails(`snapshot status ${dir} --identity ${path}`, large);
+    assertStringIncludes(error, "exceeds the limit of 1 MiB");
+  }
+  await newKey(`${dir}/key`);
+  fs.writeFileSync(`${dir}/armored`, "-----BEGIN AGE ENCRYPTED FILE-----\nYWdl\n");
+  for (const flags of ["", ` --identity ${dir}/key`]) {
+    const error = await cli.fails(`snapshot status ${dir}/armored${flags}`);
+    assertStringIncludes(error, "it is an armored age file: decrypt it with age --decrypt first");
+  }
+});
+
+Deno.test("kvorum snapshot list shows the histories, between which a restore does not choose", async () => {
+  const dir = tempDirectory();
+  const saved = [];
+  // The last has the same cluster ID as the first, and has passed its revision.
+  for (const [level, count] of [[6, 0], [7, 1], [7, 5]]) {
+    const member = new LocalMember();
+    await member.reachLevel(level);
+    await using served = new ServedMember(member);
+    const cli = new CliRunner(served.url);
+    for (let i = 0; i < count; i++) await cli.succeeds("put key value");
+    saved.push(JSON.parse(await cli.succeeds(`snapshot backup ${dir} --json`)).path);
+  }
+  const cli = new CliRunner("http://127.0.0.1:1");
+  const listed = JSON.parse(await cli.succeeds(`snapshot list ${dir} --json`));
+  assertEquals(listed.map(({ file, revision, writer }) => ({ file, revision, writer })), [
+    { file: saved[0], revision: 1, writer: null },
+    { file: saved[1], revision: 2, writer: "manual" },
+    { file: saved[2], revision: 6, writer: "manual" },
+  ]);
+  const { time, history } = listed[2];
+  assertEquals(new Set(listed.map((it) => it.history)).size, 3);
+  assertMatch(
+    await cli.succeeds(`snapshot list ${dir}`),
+    RegExp(`^${time} +123 +${history} +6 `, "m"),
+  );
+  const { stderr } = await cli.run(["snapshot", "status", dir]);
+  assertEquals(stderr.match(/\S+\.snapshot/g), saved.slice(1));
+  assertStringIncludes(await cli.fails(`snapshot list ${dir}/missing`), "no such file");
 });

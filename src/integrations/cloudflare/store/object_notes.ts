@@ -4,6 +4,7 @@ import type { ObjectStorage } from "../platform.ts";
 type NoteName =
   | "alarm"
   | "alarm attempts"
+  | "backup"
   | "deleted"
   | "login failures"
   | "queues"

@@ -1,4 +1,6 @@
 import { NO_LEASES } from "../../../backend/backend.ts";
+import type { ListedBackup } from "../../../backend/backups.ts";
+import type { HostBackups } from "../../../host/backups/plan.ts";
 import type { Services } from "../../../api/services/services.ts";
 import { type FetchHandler, ServingStack } from "../../../api/serving_stack.ts";
 import type { MultiplexLimits } from "../../../api/websocket/limits.ts";
@@ -55,6 +57,8 @@ export class ObjectStore {
   readonly log: SharedLog;
   readonly services: Services;
   readonly binding: BindingServer;
+  /** Null without the option `backup`. */
+  readonly backups: HostBackups | null;
   readonly #clock: HibernatingClock;
   readonly #bindingSockets: HibernatingSockets;
   readonly #outsideSockets: HibernatingSockets;
@@ -89,6 +93,7 @@ export class ObjectStore {
         newClusterId,
         earlySnapshotMs: EARLY_SNAPSHOT_MS,
         signal: stopped,
+        backsUp: true,
         onLoaded() {
           isLoading = false;
           context.onLoaded();
@@ -109,11 +114,12 @@ export class ObjectStore {
 
   private constructor(
     { state, options, dashboard, stopped }: StoreContext,
-    { log, services }: StoreInstance,
+    { log, services, backups }: StoreInstance,
     clock: HibernatingClock,
   ) {
     this.log = log;
     this.services = services;
+    this.backups = backups;
     this.stopped = stopped;
     stopped.addEventListener("abort", this.#closeLog);
     this.#clock = clock;
@@ -135,6 +141,7 @@ export class ObjectStore {
     outside.disconnectIfExposed();
     this.closed = log.closed.finally(() => {
       stopped.removeEventListener("abort", this.#closeLog);
+      backups?.stop();
       for (const stack of [outside.stack, inside]) stack.close();
     });
   }
@@ -187,6 +194,14 @@ export class ObjectStore {
   runDue(): Promise<void> {
     this.#onEvent();
     return this.log.runDue();
+  }
+
+  /** Takes a backup if one is due. Call it only if the store has backups. */
+  backUpIfDue(): Promise<ListedBackup | null> {
+    this.#onEvent();
+    // The timeouts of a backup need timers.
+    const hold = this.#clock.hold();
+    return this.backups!.backUpIfDue().finally(() => hold.stop());
   }
 
   /** Closes the store and its connections. */

@@ -9,7 +9,6 @@ import type { SqlDatabase } from "../../../backend/serverless/adapters/sql_datab
 import type { StoreEvent } from "../../../backend/serverless/events.ts";
 import { SharedLog, type SharedLogOptions } from "../../../backend/serverless/shared_log.ts";
 import type { Clock } from "../../../base/clock.ts";
-import { REQUEST_BYTES_LIMIT } from "../../../base/limits.ts";
 import { createSha256 } from "../../../platform/sha256.ts";
 import { forCaller } from "../../../host/serverless/caller_error.ts";
 import { applyRootPassword } from "../../../host/serverless/root_user.ts";
@@ -18,6 +17,8 @@ import type { ObjectState } from "../platform.ts";
 import { deriveHash } from "./derive_hash.ts";
 import { logSettingsOf } from "./object_database.ts";
 import { deriveNoHash, failureStoreOf, rootPasswordOf } from "./object_passwords.ts";
+import { attachBackups, limitsOf } from "../../../host/serverless/service_options.ts";
+import { type HostBackups, planOf } from "../../../host/backups/plan.ts";
 import type { DeriveHash } from "../../../api/auth/password_hash.ts";
 
 /** The requests that are still arriving may take this much of the isolate's 128 MB. */
@@ -40,6 +41,8 @@ interface Role
   readonly clock: Clock;
   /** Whether another instance has applied `rootPassword`, and logged its warnings. */
   readonly hasRoot?: boolean;
+  /** Whether it takes the backups. */
+  readonly backsUp?: boolean;
   onLoaded?(): void;
   isReported(event: StoreEvent): boolean;
 }
@@ -48,6 +51,7 @@ interface Role
 export interface StoreInstance {
   readonly log: SharedLog;
   readonly services: Services;
+  readonly backups: HostBackups | null;
 }
 
 /**
@@ -56,7 +60,7 @@ export interface StoreInstance {
  */
 export async function openInstance(
   { state: { storage }, env, options: given }: ObjectContext,
-  { database, clock, hasRoot, isReported, onLoaded, ...role }: Role,
+  { database, clock, hasRoot, backsUp, isReported, onLoaded, ...role }: Role,
 ): Promise<StoreInstance> {
   const options = storeOptionsOf(given, env);
   const settings = logSettingsOf(options, database, clock);
@@ -69,17 +73,22 @@ export async function openInstance(
     const derive: DeriveHash = options.tokensOnly
       ? deriveNoHash
       : (...input) => deriveHash(...input, clock);
+    const onBackup = () => warnOfOwnTables(storage);
+    const plan = backsUp ? planOf(options.backup) : null;
+    if (plan !== null) await plan.prepare();
+    const backups = attachBackups(plan, log, onEvent, onBackup);
     const services = createServices(log, {
-      // The log enforces the limit, with an error that names it.
-      requestBytesMax: REQUEST_BYTES_LIMIT,
+      ...limitsOf(options),
+      ...backups && { backups: backups.monitor },
       createSha256,
-      onBackup: () => warnOfOwnTables(storage),
+      onBackup,
       intake: new BodyIntake(clock, INTAKE_BYTES_MAX),
       deriveHash: derive,
       ...!options.tokensOnly && { failureStore: failureStoreOf(storage, reportError) },
       onInternalError: (error) => reportError(error.cause ?? error),
       onTokenRefused: (problem) => onEvent({ type: "tokenRefused", error: new Error(problem) }),
     });
+    if (backups !== null) services.metrics.add(...backups.monitor.metrics());
     const rootPassword = rootPasswordOf(options, log.machine.auth.isEnabled);
     if (!hasRoot) {
       await applyRootPassword(log, services, rootPassword, settings.onEvent, {
@@ -91,7 +100,7 @@ export async function openInstance(
         isPlaceholder: options.tokensOnly === true,
       });
     }
-    return { log, services };
+    return { log, services, backups };
   } catch (error) {
     await log?.close();
     throw forCaller("open the store", error);

@@ -1,7 +1,8 @@
 import { existsSync, realpathSync } from "node:fs";
 import { CommandError } from "../../../base/command_error.ts";
 import { parseBackend } from "../../flags/backend_flags.ts";
-import { checkedSnapshot, writeSnapshotFile } from "../../serve/data/snapshot_files.ts";
+import { checkedSnapshot } from "../../../host/backups/checked_snapshot.ts";
+import { writeSnapshotFile } from "../../serve/data/snapshot_files.ts";
 import type { Invocation } from "../command.ts";
 import { outputOf, writeInPlace } from "../io/output_file.ts";
 import { byteProgress } from "../io/progress.ts";

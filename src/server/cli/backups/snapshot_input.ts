@@ -1,16 +1,18 @@
 /** The argument of `kvorum snapshot restore` and `status`: a file, or a destination of backups. */
-import { readFile, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { decodeTextFile } from "../../../platform/text_file.ts";
+import { readBounded, readBoundedStream } from "../../flags/bounded_file.ts";
 import { type FlagSpec, partsOf, textFlag } from "../../flags/flags.ts";
-import { peek } from "../../runtime/peek.ts";
+import { peek } from "../../../platform/peek.ts";
 import { STDIN_NAMES } from "../../runtime/stdio.ts";
-import type { Cipher, IdentityFile } from "../../serve/backups/age.ts";
-import type { BackupFile } from "../../serve/backups/backup_file.ts";
-import { chooseBackup, describeBackup } from "../../serve/backups/choose_backup.ts";
+import type { Cipher, IdentityFile } from "../../../host/backups/age.ts";
+import type { BackupFile } from "../../../host/backups/backup_file.ts";
+import { chooseBackup, describeBackup } from "../../../host/backups/choose_backup.ts";
 import { isBucketUrl, openDestination } from "../../serve/backups/open_destination.ts";
 import { readEtcdSnapshot } from "../../serve/data/etcd_snapshot.ts";
-import { type FileContent, openFileContent } from "../../serve/data/file_content.ts";
+import type { FileContent } from "../../../host/backups/file_content.ts";
+import { openFileContent } from "../../serve/data/file_content.ts";
 import { START_BYTES, startsEncrypted, startsSnapshot } from "../../serve/data/snapshot_content.ts";
 import {
   loadSnapshot,
@@ -119,7 +121,7 @@ async function openSource(
   if (name !== undefined) {
     return { location: locationOf(name), content: await destination.read(name) };
   }
-  const chosen = chooseBackup(await destination.list(), locationOf);
+  const chosen = chooseBackup(await destination.list(), Date.now(), locationOf);
   if (chosen === null) throw new CommandError(`There is no verified backup in ${argument}`);
   return {
     chosen,
@@ -136,7 +138,7 @@ async function readIdentities({ args, flags, terminal }: Invocation): Promise<Ci
   }
   const files: IdentityFile[] = [];
   for (const path of paths) files.push(await readIdentity(path, terminal));
-  const { decryptionWith } = await import("../../serve/backups/age.ts");
+  const { decryptionWith } = await import("../../../host/backups/age.ts");
   return decryptionWith(files);
 }
 
@@ -146,9 +148,9 @@ async function readIdentity(path: string, terminal: Terminal): Promise<IdentityF
   }
   try {
     const bytes = STDIN_NAMES.includes(path)
-      ? new Uint8Array(await new Response(terminal.input).arrayBuffer())
-      : await readFile(path);
-    return { path, text: decodeTextFile(bytes, "it") };
+      ? await readBoundedStream(terminal.input)
+      : readBounded(path);
+    return { subject: `The identity file ${path}`, text: decodeTextFile(bytes, "it") };
   } catch (error) {
     throw new CommandError(`Cannot read the identity file ${path}: ${reasonOf(error)}`);
   }

@@ -2,6 +2,7 @@ import { formatId } from "../../../base/ids.ts";
 import { JOBS_LEVEL } from "../../../base/level.ts";
 import { localMemberList } from "../../../client/admin/cluster.ts";
 import {
+  backupNotes,
   describeBackups,
   diagnoseCluster,
   type MemberReport,
@@ -181,12 +182,14 @@ async function doctor(invocation: Invocation): Promise<number> {
   const { reports, unchecked } = await reportCluster(invocation);
   const problems = diagnoseCluster(reports.map(printableReport));
   const count = new Set(reports.map(({ memberId }) => memberId)).size;
+  const notes = backupNotes(reports);
   if (invocation.isJson) {
     const backup = newestBackup(reports);
     invocation.printJson({
       healthy: problems.length === 0,
       problems: problems.map(problemToJson),
       ...backup !== null && { backup },
+      ...notes.length > 0 && { notes },
       ...unchecked.length > 0 && { unchecked: unchecked.map(({ id }) => formatId(id)) },
     });
   } else if (problems.length === 0 && unchecked.length > 0) {
@@ -204,6 +207,7 @@ async function doctor(invocation: Invocation): Promise<number> {
   }
   const backups = describeBackups(reports);
   if (backups !== "" && !invocation.isJson) invocation.print(backups);
+  for (const note of invocation.isJson ? [] : notes) invocation.print(`Note: ${printable(note)}`);
   for (const { id, name } of invocation.isJson ? [] : unchecked) {
     invocation.print(
       `Could not check ${printable(name) || formatId(id)}: it may be down. It lists no client ` +

@@ -1,5 +1,5 @@
 import { formatBytes } from "../../../base/format_bytes.ts";
-import type { OnProgress } from "../../serve/data/snapshot_files.ts";
+import type { OnProgress } from "../../../host/backups/checked_snapshot.ts";
 import type { Invocation } from "../command.ts";
 
 const INTERVAL_MS = 1_000;

@@ -2,7 +2,7 @@
 import { createReadStream } from "node:fs";
 import { type FileHandle, open, stat, unlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { peek } from "../../runtime/peek.ts";
+import { peek } from "../../../platform/peek.ts";
 import { STDIN_NAMES } from "../../runtime/stdio.ts";
 import type { Rereadable } from "../keys/key_file_reader.ts";
 import type { Terminal } from "./terminal.ts";

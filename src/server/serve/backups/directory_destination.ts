@@ -1,32 +1,39 @@
 /** Backups in a directory. A file gets its name by a rename, once it is verified. */
-import { readdir, rm, writeFile } from "node:fs/promises";
+import { readdir, rm, stat, writeFile } from "node:fs/promises";
 import { formatBytes } from "../../../base/format_bytes.ts";
-import { makeDirectories, renameDurably } from "../../../storage/file/durable_files.ts";
-import { PRIVATE_FILE_MODE } from "../../../storage/file/private_files.ts";
-import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
-import { removeAbandonedDrafts } from "../data/draft_files.ts";
-import { type FileContent, openFileContent } from "../data/file_content.ts";
-import { withDraft } from "../data/snapshot_files.ts";
-import { isDiskLow } from "../monitoring/diagnose.ts";
-import { readDiskSpace } from "../monitoring/disk_space.ts";
 import {
   type BackupFacts,
   type BackupFile,
   backupFile,
   backupsAmong,
   formatTime,
-} from "./backup_file.ts";
-import { type Destination, PROBE_NAME, type WrittenBackup } from "./destination.ts";
+} from "../../../host/backups/backup_file.ts";
+import {
+  type Destination,
+  type DestinationTraits,
+  type GuardedStore,
+  PROBE_NAME,
+  type WrittenBackup,
+} from "../../../host/backups/destination.ts";
+import type { FileContent } from "../../../host/backups/file_content.ts";
+import { makeDirectories, renameDurably } from "../../../storage/file/durable_files.ts";
+import { PRIVATE_FILE_MODE } from "../../../storage/file/private_files.ts";
+import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
+import { BLOCK_BYTES, removeAbandonedDrafts, withDraft } from "../data/draft_files.ts";
+import { openFileContent } from "../data/file_content.ts";
+import { readDiskSpace } from "../monitoring/disk_space.ts";
+import { checkDirectoryPath } from "./directory_path.ts";
+import { ifMissing, reservedBytes, sharesDisk } from "./disk_room.ts";
 
 /** A backup that is being written or verified, or whose process died. */
 const DRAFT = /^kvorum-(\d{8}T\d{9}Z)\.unverified(\.[0-9a-f-]+)?$/;
-/** The free space is read once per this many bytes written. */
-const SPACE_CHECK_BYTES = 4 * 1_048_576;
 
-/** How to treat the directory's disk. */
+/** How to treat a directory. */
 export interface DirectoryOptions {
-  /** Whether to fail before the disk is full, because it may also hold a member's data. */
-  readonly leavesSpace?: boolean;
+  /** The path as the user wrote it, if it has been made absolute. */
+  readonly given?: string;
+  /** With it, a backup fails before it takes the room that this store needs. */
+  readonly store?: GuardedStore | undefined;
 }
 
 /** Implements {@linkcode Destination}. */
@@ -43,10 +50,12 @@ export class DirectoryDestination implements Destination {
     return `${this.#path.replace(/\/$/, "")}/${name}`;
   }
 
-  async checkWritable(): Promise<void> {
+  async checkWritable(): Promise<DestinationTraits> {
+    checkDirectoryPath(this.#options.given ?? this.#path);
     await makeDirectories(this.#path);
     await writeFile(this.locationOf(PROBE_NAME), "", { mode: PRIVATE_FILE_MODE });
     await this.delete(PROBE_NAME);
+    return { sharesDataDisk: await this.#sharesDataDisk() === true };
   }
 
   async list(): Promise<BackupFile[]> {
@@ -61,9 +70,10 @@ export class DirectoryDestination implements Destination {
     // First, because they may be what fills the disk.
     const deleted = await removeAbandonedDrafts(this.#path, (name) => DRAFT.test(name));
     const file = backupFile(facts);
+    const { store } = this.#options;
     await withDraft(
       this.locationOf(`kvorum-${formatTime(facts.timeMs)}.unverified`),
-      this.#options.leavesSpace ? this.#whileSpaceLasts(content) : content,
+      store === undefined ? content : this.#whileRoomLasts(content, store),
       async (draft) => {
         await verify(await openFileContent(draft));
         await renameDurably(draft, this.locationOf(file.name));
@@ -76,8 +86,9 @@ export class DirectoryDestination implements Destination {
     return openFileContent(this.locationOf(name));
   }
 
-  delete(name: string): Promise<void> {
-    return retryWhileInUse(() => rm(this.locationOf(name), { force: true }));
+  async delete(name: string): Promise<boolean> {
+    await retryWhileInUse(() => rm(this.locationOf(name), { force: true }));
+    return true;
   }
 
   /** Without file locks, only its age shows that a draft is abandoned. */
@@ -91,22 +102,56 @@ export class DirectoryDestination implements Destination {
 
   [Symbol.dispose](): void {}
 
-  async *#whileSpaceLasts(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    let uncheckedBytes = Infinity;
+  /** Undefined if the host does not know where its data is. */
+  async #sharesDataDisk(): Promise<boolean | undefined> {
+    const dataDir = this.#options.store?.dataDir;
+    if (dataDir === undefined) return undefined;
+    // A member whose data directory was deleted needs its backup most.
+    return dataDir !== null && await sharesDisk(this.#path, dataDir).catch(ifMissing(false));
+  }
+
+  /** Checks the room for the rest of the backup before each block. */
+  async *#whileRoomLasts(
+    content: AsyncIterable<Uint8Array>,
+    store: GuardedStore,
+  ): AsyncGenerator<Uint8Array> {
+    const mayHoldData = await this.#sharesDataDisk() ?? true;
+    const expectedBytes = store.size().presentBytes;
+    const backupBytes = await this.#backupBytes() + expectedBytes;
+    let [writtenBytes, checkedBytes] = [0, -Infinity];
     for await (const chunk of content) {
-      if (uncheckedBytes >= SPACE_CHECK_BYTES) {
-        await this.#checkSpace();
-        uncheckedBytes = 0;
+      if (writtenBytes - checkedBytes >= BLOCK_BYTES) {
+        checkedBytes = writtenBytes;
+        const restBytes = Math.max(expectedBytes - writtenBytes, chunk.length);
+        await this.#checkRoom(restBytes, mayHoldData ? store : null, backupBytes);
       }
-      uncheckedBytes += chunk.length;
+      writtenBytes += chunk.length;
       yield chunk;
     }
   }
 
-  async #checkSpace(): Promise<void> {
+  async #checkRoom(
+    restBytes: number,
+    store: GuardedStore | null,
+    backupBytes: number,
+  ): Promise<void> {
     const space = await readDiskSpace(this.#path);
-    if (space !== null && isDiskLow(space)) {
-      throw new Error(`its disk is nearly full, with ${formatBytes(space.freeBytes)} free`);
-    }
+    if (space === null) return;
+    const reserved = reservedBytes(space, store?.size() ?? null, backupBytes);
+    const missingBytes = restBytes + reserved - space.freeBytes;
+    if (missingBytes <= 0) return;
+    const [missing, free, rest, kept] = [missingBytes, space.freeBytes, restBytes, reserved]
+      .map((byteLength) => formatBytes(Math.ceil(byteLength)));
+    throw new Error(
+      `its disk is nearly full, and needs ${missing} more room: ${free} are free, the backup ` +
+        `takes ${rest}, and ${kept} must stay free${store === null ? "" : " for the store's data"}`,
+    );
+  }
+
+  async #backupBytes(): Promise<number> {
+    // Another member's retention may delete a file meanwhile.
+    const sizeOf = ({ name }: BackupFile) =>
+      stat(this.locationOf(name)).then(({ size }) => size, ifMissing(0));
+    return (await Promise.all((await this.list()).map(sizeOf))).reduce((a, b) => a + b, 0);
   }
 }

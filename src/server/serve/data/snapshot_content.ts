@@ -5,7 +5,7 @@ import { concatBytes, equalBytes, latin1 } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/error_message.ts";
 import { isBoltFile } from "../../../core/state_machine/etcd_file/bolt_reader.ts";
 import { SNAPSHOT_MAGIC } from "../../../core/state_machine/snapshot_file.ts";
-import { peek } from "../../runtime/peek.ts";
+import { peek } from "../../../platform/peek.ts";
 
 /** Twice the largest recommended quota. A file that expands beyond it is not a snapshot. */
 const EXPANDED_BYTES_MAX = 16 * 2 ** 30;
@@ -69,6 +69,9 @@ function compressionOf(start: Uint8Array): string | undefined {
 }
 
 function describeOther(start: Uint8Array): string {
+  if (/^\s*-----BEGIN AGE ENCRYPTED FILE-----/.test(latin1(start.subarray(0, START_BYTES)))) {
+    return "it is an armored age file: decrypt it with age --decrypt first";
+  }
   const compression = compressionOf(start);
   if (compression !== undefined) return `it is compressed with ${compression}: decompress it first`;
   return String.fromCharCode(...start.subarray(257, 262)) === "ustar"

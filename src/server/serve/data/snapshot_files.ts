@@ -1,6 +1,4 @@
 import { createHash } from "node:crypto";
-import { open, rm, writeFile } from "node:fs/promises";
-import { basename, dirname } from "node:path";
 import { equalBytes } from "../../../base/bytes.ts";
 import { formatId } from "../../../base/ids.ts";
 import { SHA256_BYTES } from "../../../base/sha256.ts";
@@ -12,22 +10,16 @@ import {
   type SnapshotOrigin,
 } from "../../../core/state_machine/snapshot_file.ts";
 import { renameDurably } from "../../../storage/file/durable_files.ts";
-import { PRIVATE_FILE_MODE } from "../../../storage/file/private_files.ts";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
-import { holdDraft, removeAbandonedDrafts } from "./draft_files.ts";
+import { withDraft } from "./draft_files.ts";
 import { importEtcdBytes } from "./etcd_snapshot.ts";
-import { type FileContent, inBlocks } from "./file_content.ts";
+import { checkedSnapshot, type OnProgress } from "../../../host/backups/checked_snapshot.ts";
+import type { FileContent } from "../../../host/backups/file_content.ts";
 import { readSnapshotContent } from "./snapshot_content.ts";
-import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
 import { grantedLeaseCount } from "../../../core/lease/restore_lease.ts";
 
-/** Receives the bytes processed so far, and the total if it is known. */
-export type OnProgress = (doneBytes: number, totalBytes?: number) => void;
-
-/** A file is written and hashed in blocks of this size. */
+/** A file is hashed in blocks of this size. */
 const BLOCK_BYTES = 4 * 1_048_576;
-/** The target's name, followed by a UUID. */
-const DRAFT_NAME = /^(.*)\.[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/s;
 
 /**
  * Writes a snapshot file, readable by its owner only. It appears under `path` only once it is
@@ -53,65 +45,6 @@ export async function writeSnapshotFile(
   } catch (error) {
     if (error instanceof CommandError || error instanceof KvorumError) throw error;
     throw new CommandError(`Cannot save the snapshot to ${path}: ${reasonOf(error)}`);
-  }
-}
-
-/**
- * Writes `content` to a uniquely named draft beside `path`, and calls `publish` to rename it. A
- * failure deletes the draft. Drafts that a killed process left for the same `path` are deleted
- * first.
- */
-export async function withDraft<T>(
-  path: string,
-  content: AsyncIterable<Uint8Array>,
-  publish: (draft: string, byteLength: number) => Promise<T>,
-): Promise<T> {
-  const draft = `${path}.${crypto.randomUUID()}`;
-  const isDraft = (name: string) => DRAFT_NAME.exec(name)?.[1] === basename(path);
-  await removeAbandonedDrafts(dirname(path), isDraft);
-  await writeFile(draft, "", { flag: "wx", mode: PRIVATE_FILE_MODE });
-  try {
-    using _held = await holdDraft(draft);
-    return await publish(draft, await write(draft, content));
-  } catch (error) {
-    await retryWhileInUse(() => rm(draft, { force: true }));
-    throw error;
-  }
-}
-
-async function write(draft: string, content: AsyncIterable<Uint8Array>): Promise<number> {
-  await using file = await open(draft, "r+");
-  let byteLength = 0;
-  for await (const block of inBlocks(content, BLOCK_BYTES)) {
-    for (let at = 0; at < block.length;) {
-      at += (await file.write(block, at, block.length - at)).bytesWritten;
-    }
-    // One fsync of a large file would delay those of a member's log on the same disk.
-    await file.sync();
-    byteLength += block.length;
-  }
-  return byteLength;
-}
-
-/**
- * Passes on the pieces of a snapshot file, the last of which is the digest of all the others.
- * @throws {CommandError} after the last piece, if it does not match
- */
-export async function* checkedSnapshot(
-  content: AsyncIterable<Uint8Array>,
-  onProgress: OnProgress,
-): AsyncGenerator<Uint8Array> {
-  const hash = createHash("sha256");
-  let byteLength = 0;
-  let held: Uint8Array | null = null;
-  for await (const piece of content) {
-    if (held !== null) hash.update(held);
-    held = piece;
-    yield piece;
-    onProgress(byteLength += piece.length);
-  }
-  if (held?.length !== SHA256_BYTES || !equalBytes(hash.digest(), held)) {
-    throw new CommandError("The snapshot arrived incomplete or corrupted: retry");
   }
 }
 

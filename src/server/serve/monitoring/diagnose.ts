@@ -3,6 +3,7 @@ import type { MemoryUse } from "../../../backend/member/maintenance/memory_guard
 import type { SlowLeaderEvent } from "../../../backend/status.ts";
 import { formatId, type MemberId, NO_MEMBER } from "../../../base/ids.ts";
 import { HUNG_FSYNC_MS, QUOTA_WARNING_SHARE } from "../../../base/limits.ts";
+import { BACKUP_ADVICE } from "../../../host/backups/backup_monitor.ts";
 import { AlarmType, type HealthProblem } from "../../../proto/maintenance.ts";
 
 /** Ref: etcd server/storage/wal/wal.go warns from the same duration. */
@@ -28,8 +29,13 @@ export interface DiskSpace {
 }
 
 /** Whether so little space is free that the operator must act. */
-export function isDiskLow({ freeBytes, totalBytes }: DiskSpace): boolean {
-  return freeBytes < Math.min(DISK_LOW_BYTES, totalBytes / 10);
+function isDiskLow(space: DiskSpace): boolean {
+  return space.freeBytes < lowDiskBytes(space);
+}
+
+/** The free space below which the operator must act. */
+export function lowDiskBytes({ totalBytes }: DiskSpace): number {
+  return Math.min(DISK_LOW_BYTES, totalBytes / 10);
 }
 
 /** A member, as the observing member sees it. */
@@ -108,8 +114,7 @@ export const ADVICE = {
   "data-missing":
     'Run "kvorum snapshot save FILE" now, then replace the member (docs/operate/backup.md).',
   "corruption": 'Replace the member (docs/operate/backup.md), then run "kvorum alarm disarm".',
-  "backup": "Check the destination of --backup, its free space and the credentials. The member's " +
-    "log has the whole error, and it retries automatically.",
+  "backup": BACKUP_ADVICE,
   "certificate": "Replace the file; the member reloads it without a restart.",
 } as const;
 

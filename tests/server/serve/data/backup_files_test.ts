@@ -8,7 +8,7 @@ import {
   loadSnapshot,
   writeSnapshotFile,
 } from "../../../../src/server/serve/data/snapshot_files.ts";
-import { add, snapshotPieces } from "../backups/snapshots.ts";
+import { add, snapshotPieces } from "../../../host/backups/snapshots.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 import { IS_WINDOWS } from "../../../support/system.ts";
 

@@ -3,7 +3,8 @@ import { gzipSync } from "node:zlib";
 import { concatBytes, equalBytes } from "../../../../src/base/bytes.ts";
 import { SNAPSHOT_MAGIC } from "../../../../src/core/state_machine/snapshot_file.ts";
 import { readSnapshotContent } from "../../../../src/server/serve/data/snapshot_content.ts";
-import { inBlocks, openFileContent } from "../../../../src/server/serve/data/file_content.ts";
+import { inBlocks } from "../../../../src/host/backups/file_content.ts";
+import { openFileContent } from "../../../../src/server/serve/data/file_content.ts";
 import { withProgress } from "../../../../src/server/serve/data/snapshot_files.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 

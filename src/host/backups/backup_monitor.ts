@@ -1,27 +1,29 @@
-/** What a member knows of its backups, for its metrics, its status and its problems. */
-import { gauges, type Metric } from "../../../api/metrics/metric.ts";
-import type { Backend } from "../../../backend/backend.ts";
-import { formatAge } from "../../../base/format_age.ts";
-import { formatId, NO_MEMBER } from "../../../base/ids.ts";
-import type { BackupStatus, HealthProblem } from "../../../proto/maintenance.ts";
-import { ADVICE } from "../monitoring/diagnose.ts";
+/** What a host knows of its backups, for its metrics, its status and its problems. */
+import { gauges, type Metric } from "../../api/metrics/metric.ts";
+import type { Backend } from "../../backend/backend.ts";
+import { formatAge } from "../../base/format_age.ts";
+import { formatId, NO_MEMBER } from "../../base/ids.ts";
+import type { BackupStatus, HealthProblem } from "../../proto/maintenance.ts";
+import type { BackupState } from "./plan.ts";
 
+/** The operator's next step for a problem of the kind `backup`. */
+export const BACKUP_ADVICE: string = "Check the destination of the backups, its free space and " +
+  "the credentials. The member's log has the whole error, and it retries automatically.";
 /** A backup is overdue after this many intervals. `deploy/alerts.yaml` has the same number. */
 const OVERDUE_INTERVALS = 2;
 /** A word that is a path or a URL, or part of one. */
 const LOCATION = /[^\s'"(]*[/\\][^\s'")]*/g;
 
-/** The schedule writes the fields. Without `--backup`, the monitor reports nothing. */
-export class BackupMonitor {
-  /** The time of this cluster's newest backup in the last listing, or null if none is known. */
+/** The schedule writes the fields. Without an interval, the monitor reports nothing. */
+export class BackupMonitor implements BackupState {
   newestMs: number | null = null;
-  /** Why the last attempt failed, or "". */
   error = "";
+  notes: readonly string[] = [];
   readonly #backend: Pick<Backend, "clock" | "memberId" | "machine">;
   readonly #intervalMs: number | null;
   readonly #startedMs: number;
 
-  /** @param intervalMs Null without `--backup`. */
+  /** @param intervalMs Null if the host takes no backups. */
   constructor(backend: Pick<Backend, "clock" | "memberId" | "machine">, intervalMs: number | null) {
     this.#backend = backend;
     this.#intervalMs = intervalMs;
@@ -41,7 +43,8 @@ export class BackupMonitor {
   status(): BackupStatus | undefined {
     if (this.#intervalMs === null) return undefined;
     const exists = this.newestMs !== null;
-    return { exists, ageMs: exists ? Math.round(this.ageMs) : 0, error: this.#publicError };
+    const ageMs = exists ? Math.round(this.ageMs) : 0;
+    return { exists, ageMs, error: this.#publicError, notes: [...this.notes] };
   }
 
   problems(): HealthProblem[] {
@@ -51,7 +54,7 @@ export class BackupMonitor {
     const newest = this.newestMs === null
       ? "no backup is known"
       : `the newest backup is ${formatAge(this.ageMs)} old`;
-    const problem = { kind: "backup", severity: "warning", advice: ADVICE.backup };
+    const problem = { kind: "backup", severity: "warning", advice: BACKUP_ADVICE };
     if (this.error !== "") {
       const message = `Member ${name} cannot back up, and ${newest}: ${this.#publicError}`;
       return [{ ...problem, memberId, message }];
@@ -66,13 +69,13 @@ export class BackupMonitor {
     return [
       gauges(
         "kvorum_backup_age_seconds",
-        "Age of this cluster's newest backup in the destination of --backup, as this member last " +
-          "listed it. +Inf if it knows of none.",
+        "Age of this cluster's newest automatic backup, as this member last listed it. +Inf if " +
+          "it knows of none.",
         () => intervalMs === null ? [] : [[{}, this.ageMs / 1_000]],
       ),
       gauges(
         "kvorum_backup_interval_seconds",
-        "The value of --backup-interval.",
+        "The time between automatic backups, such as the value of --backup-interval.",
         () => intervalMs === null ? [] : [[{}, intervalMs / 1_000]],
       ),
       gauges(

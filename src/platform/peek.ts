@@ -1,4 +1,4 @@
-import { concatBytes } from "../../base/bytes.ts";
+import { concatBytes } from "../base/bytes.ts";
 
 /** An input whose start has been read. */
 export interface Peeked {
@@ -10,15 +10,15 @@ export interface Peeked {
 
 /**
  * Reads the start of an input, so that a wrong file is rejected before the rest is read.
- * @param resources Closes the input.
+ * @param resources Closes the input. Without it, the caller does.
  */
 export async function peek(
   input: AsyncIterable<Uint8Array>,
   bytesMin: number,
-  resources: AsyncDisposableStack,
+  resources?: { defer(close: () => Promise<void>): void },
 ): Promise<Peeked> {
   const iterator = input[Symbol.asyncIterator]();
-  resources.defer(async () => void await iterator.return?.());
+  resources?.defer(async () => void await iterator.return?.());
   const held: Uint8Array[] = [];
   for (let byteLength = 0; byteLength < bytesMin;) {
     const { done, value } = await iterator.next();

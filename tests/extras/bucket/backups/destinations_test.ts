@@ -3,21 +3,22 @@ import fs from "node:fs";
 import { concatBytes, equalBytes } from "../../../../src/base/bytes.ts";
 import { encodeUtf8 } from "../../../../src/base/utf8.ts";
 import { s3SettingsOf } from "../../../../src/extras/bucket/s3_settings.ts";
-import { BucketDestination } from "../../../../src/server/serve/backups/bucket_destination.ts";
+import { s3Destination } from "../../../../src/extras/bucket/backups/bucket_destination.ts";
+import type { Destination } from "../../../../src/host/backups/destination.ts";
 import { DirectoryDestination } from "../../../../src/server/serve/backups/directory_destination.ts";
-import { openDestination } from "../../../../src/server/serve/backups/open_destination.ts";
-import { PART_BYTES } from "../../../../src/server/serve/backups/s3_transfers.ts";
-import { FAKE_KEYS, FakeS3, s3Error } from "../../../extras/bucket/fake_s3.ts";
+import { PART_BYTES } from "../../../../src/extras/bucket/backups/transfers.ts";
+import { FAKE_KEYS, FakeS3, s3Error } from "../fake_s3.ts";
+import { fullSizeTest } from "../../../support/size.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
-import { add, snapshotPieces } from "./snapshots.ts";
+import { add, snapshotPieces } from "../../../host/backups/snapshots.ts";
 
 const URL = "s3://ci/prod";
 const NEVER = new AbortController().signal;
 const at = (timeMs: number) => ({ wallMs: () => timeMs });
 
-function open(s3: FakeS3, signal = NEVER): BucketDestination {
+function open(s3: FakeS3, signal = NEVER): Destination {
   const settings = s3SettingsOf(URL, { endpoint: s3.endpoint, credentials: FAKE_KEYS });
-  return new BucketDestination(URL, settings, signal);
+  return s3Destination(URL, settings, signal);
 }
 
 const namesIn = (s3: FakeS3) => [...s3.objects.keys()].map((key) => key.slice("prod/".length));
@@ -121,8 +122,97 @@ Deno.test("two backups of one millisecond get their own objects", async () => {
   assertEquals((await bucket.list()).length, 2);
 });
 
-Deno.test("openDestination() takes no other URL for a directory", async () => {
-  for (const url of ["gs://bucket/prod", "s3:/bucket", "S3://bucket", ""]) {
-    await assertRejects(() => openDestination(url, NEVER), Error, "a directory or an s3:// URL");
-  }
+Deno.test("a completion whose response is lost keeps its object, which then counts", async () => {
+  await using s3 = new FakeS3();
+  using bucket = open(s3);
+  s3.intercept = (request) => {
+    if (request.method !== "POST" || !s3.uploads.has(request.query.get("uploadId"))) return;
+    s3.respond(request);
+    return new Response("Bad Gateway", { status: 502 });
+  };
+  const { file } = await add(bucket);
+  assertEquals([namesIn(s3), await bucket.list()], [[file.name], [file]]);
+});
+
+Deno.test("a completion whose outcome stays unknown deletes no object", async () => {
+  await using s3 = new FakeS3();
+  using bucket = open(s3);
+  let isCompleted = false;
+  s3.intercept = (request) => {
+    if (request.method === "POST" && request.query.has("uploadId")) {
+      isCompleted = s3.respond(request).ok;
+    }
+    if (isCompleted && request.method !== "DELETE") return s3Error(400, "Refused");
+  };
+  await assertRejects(() => add(bucket));
+  assertEquals(namesIn(s3).map((name) => name.split(".").at(-1)), ["unverified", "snapshot"]);
+});
+
+/** The requests of a backup from its upload on, by what they are the first to do. */
+const STEPS: Record<string, (request) => boolean> = {
+  "a marker's write": ({ method, key }) => method === "PUT" && key.endsWith(".unverified"),
+  "a part": ({ query }) => query.has("partNumber"),
+  "the completion": ({ method, query }) => method === "POST" && query.has("uploadId"),
+  "the verification": ({ headers }) => headers.has("range"),
+  "a marker's deletion": ({ method }) => method === "DELETE",
+};
+
+fullSizeTest("addBackup() keeps its upload through seven 503s in a row at any step", async () => {
+  await Promise.all(
+    Object.entries(STEPS).map(async ([step, isStep]) => {
+      await using s3 = new FakeS3();
+      using bucket = open(s3);
+      let refusals = 0;
+      s3.intercept = (request) => {
+        if (isStep(request) && refusals < 7) return refusals++, s3Error(503, "SlowDown");
+      };
+      const { file } = await add(bucket);
+      assertEquals([refusals, namesIn(s3)], [7, [file.name]], step);
+    }),
+  );
+});
+
+/** As R2's bucket lock does, refuses to delete or replace the objects that `isLocked`. */
+function lock(s3: FakeS3, isLocked: (key: string) => boolean = () => true): void {
+  s3.intercept = ({ method, key, query }) => {
+    const changes = ["PUT", "DELETE"].includes(method) && !query.has("uploadId");
+    if (changes && s3.objects.has(key) && isLocked(key)) {
+      return s3Error(409, "ObjectLockedByBucketPolicy");
+    }
+  };
+}
+
+Deno.test("a bucket with a lock lists its verified backups, and is pruned once the lock ends", async () => {
+  await using s3 = new FakeS3();
+  lock(s3);
+  const addAt = async (timeMs: number, options = {}) => {
+    using bucket = open(s3);
+    assertEquals(await bucket.checkWritable(), { refusesDeletes: true });
+    return await add(bucket, undefined, { ...at(timeMs), ...options });
+  };
+  const [first, second] = [await addAt(1), await addAt(2)];
+  const inspect = () => Promise.reject(new Error("cannot load"));
+  await assertRejects(() => addAt(3, { inspect }), Error, "cannot load");
+  using reader = open(s3);
+  assertEquals([await reader.list(), second.deleted], [[first.file, second.file], []]);
+  lock(s3, (key) => !key.includes(first.file.name));
+  const fourth = await addAt(4);
+  assertEquals([await reader.list(), fourth.deleted], [[second.file, fourth.file], [
+    first.file.name,
+  ]]);
+  lock(s3, (key) => key.includes("probe") || key.includes("T000000005Z"));
+  const { file: { name } } = await addAt(5);
+  assertEquals(namesIn(s3).sort(), [
+    name,
+    `${name}.unverified`,
+    `${name}.verified`,
+    "kvorum.probe",
+  ]);
+});
+
+Deno.test("checkWritable() rejects keys that cannot write", async () => {
+  await using s3 = new FakeS3();
+  using bucket = open(s3);
+  s3.intercept = ({ method }) => method === "GET" ? undefined : s3Error(403, "AccessDenied");
+  await assertRejects(() => bucket.checkWritable(), Error, "s3:PutObject");
 });

@@ -1,6 +1,7 @@
 /** What backups need of a directory or a bucket. */
-import type { FileContent } from "../data/file_content.ts";
 import type { BackupFacts, BackupFile } from "./backup_file.ts";
+import type { FileContent } from "./file_content.ts";
+import type { StoreSize } from "./store_size.ts";
 
 /** The file that shows whether a destination is writable. It exists only for a moment. */
 export const PROBE_NAME = "kvorum.probe";
@@ -9,8 +10,8 @@ export const PROBE_NAME = "kvorum.probe";
 export interface Destination extends Disposable {
   /** The path or URL of a file, as the commands accept it. */
   locationOf(name: string): string;
-  /** Rejects unless this process can write and delete a file. A missing directory is created. */
-  checkWritable(): Promise<void>;
+  /** Rejects unless this process can write a file. A missing directory is created. */
+  checkWritable(): Promise<DestinationTraits>;
   /** The verified backups of all clusters, oldest first. */
   list(): Promise<BackupFile[]>;
   /**
@@ -23,10 +24,17 @@ export interface Destination extends Disposable {
     verify: (stored: FileContent) => Promise<void>,
   ): Promise<WrittenBackup>;
   read(name: string): Promise<FileContent>;
-  /** Deletes a file, if it exists. */
-  delete(name: string): Promise<void>;
+  /** Deletes a listed backup, if it exists. Returns false if a bucket's lock keeps it. */
+  delete(name: string): Promise<boolean>;
   /** Deletes the unverified files that were begun before a backup, and returns their names. */
   deleteDraftsBefore(backup: BackupFile): Promise<string[]>;
+}
+
+/** What the operator should know of a destination that works. */
+export interface DestinationTraits {
+  readonly refusesDeletes?: boolean;
+  /** Whether it is known to be on the file system of the store's data. */
+  readonly sharesDataDisk?: boolean;
 }
 
 /** The result of a write. */
@@ -35,3 +43,19 @@ export interface WrittenBackup {
   /** The files of dead writers that were deleted to make space. */
   readonly deleted: readonly string[];
 }
+
+/** The store that a host backs up, for which a directory must leave room. */
+export interface GuardedStore {
+  /** The path of its data: null if it has none on this machine, or undefined if unknown. */
+  readonly dataDir: string | null | undefined;
+  size(): StoreSize;
+}
+
+/**
+ * Opens a destination, without reading or writing it.
+ * @param signal Cancels transfers.
+ */
+export type OpenDestination = (
+  signal: AbortSignal,
+  store?: GuardedStore,
+) => Destination | Promise<Destination>;

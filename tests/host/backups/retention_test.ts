@@ -1,24 +1,27 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { SeededPrng } from "../../../../src/base/prng.ts";
-import { type BackupFile, backupsAmong } from "../../../../src/server/serve/backups/backup_file.ts";
-import { chooseBackup } from "../../../../src/server/serve/backups/choose_backup.ts";
-import {
-  DEFAULT_RETENTION,
-  expiredBackups,
-} from "../../../../src/server/serve/backups/retention.ts";
-import { backupAt, HOUR_MS, restartAt } from "./snapshots.ts";
+import { SeededPrng } from "../../../src/base/prng.ts";
+import { type BackupFile, backupsAmong } from "../../../src/host/backups/backup_file.ts";
+import { chooseBackup } from "../../../src/host/backups/choose_backup.ts";
+import { historyOf } from "../../../src/host/backups/histories.ts";
+import { DEFAULT_RETENTION, expiredBackups } from "../../../src/host/backups/retention.ts";
+import { backupAt, HOUR_MS, named, restartAt } from "./snapshots.ts";
 
 const range = (from: number, before: number, step = 1) =>
   Array.from({ length: Math.ceil((before - from) / step) }, (_, at) => from + at * step);
 const hoursOf = (files: BackupFile[]) => files.map(({ timeMs }) => timeMs / HOUR_MS);
 const sorted = (files: BackupFile[]) => files.toSorted((a, b) => a.timeMs - b.timeMs);
 
+const choose = (...files: BackupFile[]) =>
+  chooseBackup(files, 1_000 * HOUR_MS, (name) => `dir/${name}`);
+const listedBy = (...files: BackupFile[]) =>
+  assertThrows(() => choose(...files), Error, "Name one of").message.match(/(?<=dir\/)\S+/g);
+
 /** What remains if each backup is added in turn. */
 function afterAdding(files: BackupFile[], retention = DEFAULT_RETENTION): BackupFile[] {
   let kept: BackupFile[] = [];
   for (const file of files) {
     kept = sorted([...kept, file]);
-    const expired = expiredBackups(kept, file, retention);
+    const expired = expiredBackups(historyOf(kept, file), file, retention);
     kept = kept.filter((it) => !expired.includes(it));
   }
   return kept;
@@ -85,6 +88,7 @@ Deno.test("backupsAmong() reads the names of every release, and no others", () =
       timeMs,
       clusterId: 0xabn,
       revision: 9,
+      origin: null,
       followsRestart: false,
       isEncrypted: false,
     },
@@ -93,6 +97,7 @@ Deno.test("backupsAmong() reads the names of every release, and no others", () =
       timeMs: timeMs + 1,
       clusterId: 0xabn,
       revision: 10,
+      origin: null,
       followsRestart: true,
       isEncrypted: true,
     },
@@ -100,11 +105,8 @@ Deno.test("backupsAmong() reads the names of every release, and no others", () =
 });
 
 Deno.test("chooseBackup() takes the newest backup only if no other can be meant", () => {
-  const choose = (...files: BackupFile[]) => chooseBackup(files, (name) => `dir/${name}`);
   assertEquals(choose(), null);
   assertEquals(choose(backupAt(1, 5), backupAt(2, 9), backupAt(3, 9)), backupAt(3, 9));
-  const listedBy = (...files: BackupFile[]) =>
-    assertThrows(() => choose(...files), Error, "Name one of").message.match(/(?<=dir\/)\S+/g);
   const [full, emptied, restored] = [backupAt(2, 9), backupAt(4, 2), backupAt(5, 99, 8n)];
   assertEquals(listedBy(backupAt(1, 5), full, backupAt(3, 1), emptied), [full.name, emptied.name]);
   assertEquals(listedBy(backupAt(1, 5), full, restored), [full.name, restored.name]);
@@ -112,4 +114,67 @@ Deno.test("chooseBackup() takes the newest backup only if no other can be meant"
   assertEquals(listedBy(full, restartAt(2.001, 8), overtaking), [full.name, overtaking.name]);
   // Two members backed up at the same time, and the clock of one was an hour ahead.
   assertEquals(choose(full, backupAt(3, 8), overtaking), overtaking);
+});
+
+Deno.test("backupsAmong() reads a name's history and writer, which 0.15.0 takes for no backup", () => {
+  const file = named(restartAt(1, 9), "a1", "manual");
+  assertEquals(
+    file.name,
+    "kvorum-19700101T010000000Z-7-r9-haaaaaaaa11111111-manual-restarted.snapshot",
+  );
+  assertEquals(backupsAmong([file.name]), [file]);
+});
+
+Deno.test("chooseBackup() asks after an empty restart, although the revision has passed the old one", () => {
+  const [old, emptied] = [named(backupAt(2, 9), "123"), named(backupAt(3, 50), "456")];
+  assertEquals(listedBy(named(backupAt(1, 5), "123"), old, emptied), [old.name, emptied.name]);
+  // A name of level 6 joins only the history that follows it.
+  assertEquals(listedBy(backupAt(1, 5), old, emptied), [old.name, emptied.name]);
+  assertEquals(choose(backupAt(1, 5), old), old);
+});
+
+Deno.test("chooseBackup() follows a history through the replacement of every member", () => {
+  const files = ["123", "1234", "1345", "1456"].map((it, hour) => named(backupAt(hour, hour), it));
+  assertEquals(choose(...files), files[3]);
+  assertEquals(choose(files[0], files[3]), files[3]);
+});
+
+Deno.test("chooseBackup() asks if a revision falls within one history", () => {
+  const [full, older] = [named(backupAt(1, 9), "1"), named(restartAt(2, 3), "1")];
+  const overtaking = named(backupAt(3, 30), "1");
+  assertEquals(listedBy(full, older, overtaking), [full.name, overtaking.name]);
+});
+
+Deno.test("chooseBackup() asks if a backup is dated in the future", () => {
+  const [present, future] = [backupAt(999, 5), backupAt(9_000, 5)];
+  assertEquals(listedBy(backupAt(998, 5), present, future), [present.name, future.name]);
+  assertEquals(listedBy(future), [future.name]);
+  // Synchronized clocks differ a little.
+  assertEquals(choose(present, backupAt(1_000.001, 5)), backupAt(1_000.001, 5));
+});
+
+Deno.test("expiredBackups() deletes only the backups of its own writer", () => {
+  const listed = [
+    backupAt(1, 1),
+    named(backupAt(2, 2), "1", "manual"),
+    named(backupAt(3, 3), "1", "automatic"),
+  ];
+  const expiredBy = (added) => hoursOf(expiredBackups(listed, added, { newest: 1, days: 0 }));
+  assertEquals(expiredBy(named(backupAt(4, 4), "1", "automatic")), [3]);
+  assertEquals(expiredBy(named(backupAt(4, 4), "1", "manual")), [1, 2]);
+  assertEquals(expiredBy(backupAt(4, 4)), [1]);
+});
+
+Deno.test("retention never deletes a backup of another history", () => {
+  const files = range(0, 9).map((hour) => named(backupAt(hour, hour), hour < 3 ? "12" : "34"));
+  assertEquals(hoursOf(afterAdding(files, { newest: 2, days: 0 })), [1, 2, 7, 8]);
+});
+
+Deno.test("retention keeps the last backup before a restart that another writer has recorded", () => {
+  const files = [
+    named(backupAt(1, 100), "1"),
+    named(restartAt(2, 5), "1", "manual"),
+    ...range(3, 7).map((hour) => named(backupAt(hour, 100 * hour), "1")),
+  ];
+  assertEquals(hoursOf(afterAdding(files, { newest: 1, days: 30 })), [1, 2, 6]);
 });

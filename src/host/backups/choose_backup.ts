@@ -1,0 +1,49 @@
+import { CommandError } from "../../base/command_error.ts";
+import { formatId } from "../../base/ids.ts";
+import { type BackupFile, isFuture } from "./backup_file.ts";
+import { historiesOf } from "./histories.ts";
+
+/**
+ * The backup that a user who names only a destination must mean: the newest one.
+ *
+ * Safety: this never guesses. A restore creates a new cluster, whose backups then lie beside the
+ * old one's. A cluster that restarts empty keeps its ID, so its newest backup may lack the data.
+ * After a wrong clock, the file with the latest date may be the oldest.
+ *
+ * @param listed Oldest first.
+ * @param locationOf How the user names a file.
+ * @returns null if there is none
+ * @throws {CommandError} which lists the candidates, if the choice is in doubt
+ */
+export function chooseBackup(
+  listed: readonly BackupFile[],
+  wallMs: number,
+  locationOf: (name: string) => string,
+): BackupFile | null {
+  const histories = historiesOf(listed);
+  const candidates = histories.flatMap((files) => {
+    const highest = files.reduce((best, file) => file.revision >= best.revision ? file : best);
+    const lastBeforeRestarts = files.filter((_, at) => files[at + 1]?.followsRestart ?? true);
+    const lastOfPast = files.findLast(({ timeMs }) => !isFuture(timeMs, wallMs));
+    const meant = [highest, lastOfPast, ...lastBeforeRestarts];
+    return files.filter((file) => meant.includes(file));
+  });
+  const hasFuture = listed.some(({ timeMs }) => isFuture(timeMs, wallMs));
+  if (candidates.length <= 1 && !hasFuture) return candidates[0] ?? null;
+  const clusterCount = new Set(listed.map(({ clusterId }) => clusterId)).size;
+  const cause = clusterCount > 1
+    ? `the destination has backups of ${clusterCount} clusters`
+    : histories.length > 1
+    ? `the destination has ${histories.length} histories, as after a cluster has restarted empty`
+    : hasFuture
+    ? "a backup is dated in the future, so its writer's clock or this machine's is wrong"
+    : "a backup has a lower revision than an earlier one, as after a cluster has restarted empty";
+  const lines = candidates.map((file) => `  ${locationOf(file.name)} (${describeBackup(file)})`);
+  throw new CommandError(`Cannot choose a backup: ${cause}. Name one of:\n${lines.join("\n")}`);
+}
+
+/** A backup's time, cluster and revision. */
+export function describeBackup({ timeMs, clusterId, revision }: BackupFile): string {
+  const time = new Date(timeMs).toISOString();
+  return `taken at ${time}, cluster ${formatId(clusterId)}, revision ${revision}`;
+}

@@ -1,0 +1,38 @@
+/** Connects backups to a server's log, metrics and data directory. */
+import type { Metrics } from "../../../api/metrics/metric.ts";
+import type { Backend } from "../../../backend/backend.ts";
+import { BackupMonitor } from "../../../host/backups/backup_monitor.ts";
+import type { BackupHost, BackupPlan, HostBackups } from "../../../host/backups/plan.ts";
+import type { Logger } from "../monitoring/log.ts";
+
+/**
+ * Prepares a server's backups, which have yet to be started. Returns null without a plan.
+ * @param dataDir Null if the server keeps no data on this machine.
+ */
+export function serverBackups(
+  plan: BackupPlan | null,
+  backend: Backend,
+  dataDir: string | null,
+  logger: Logger,
+  metrics: Metrics,
+): HostBackups | null {
+  const backups = plan && plan.attach({
+    backend,
+    dataDir,
+    spool: dataDir === null ? undefined : spoolIn(dataDir),
+    onSaved({ file: { revision }, byteLength: bytes, deleted }, path) {
+      logger.log("info", "server/backup", "saved backup", { path, revision, bytes, deleted });
+    },
+    onFailure(error) {
+      const fields = { destination: plan.location, error };
+      logger.log("error", "server/backup", "backup failed and will be retried", fields);
+    },
+  });
+  metrics.add(...(backups?.monitor ?? new BackupMonitor(backend, null)).metrics());
+  return backups;
+}
+
+/** A static import would slow down the start of every member without backups. */
+function spoolIn(directory: string): BackupHost["spool"] {
+  return async (content, size) => (await import("./spool.ts")).spool(directory, content, size);
+}
