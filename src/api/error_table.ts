@@ -74,6 +74,10 @@ export const ERROR_TABLE = {
     GrpcCode.FAILED_PRECONDITION,
     'kvorum: the store is below feature level 6; raise it with "kvorum level raise 6"',
   ],
+  "level too low for own jobs": [
+    GrpcCode.FAILED_PRECONDITION,
+    'kvorum: the store is below feature level 7; raise it with "kvorum level raise 7"',
+  ],
   "level too low": [
     GrpcCode.FAILED_PRECONDITION,
     'kvorum: the store is below feature level 5; raise it with "kvorum level raise 5"',

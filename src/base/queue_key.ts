@@ -7,6 +7,7 @@
  */
 
 const READ_OR_WRITE = /\/(read|write)\/\d{19,}$/;
+const JOB_CLAIM = /\/hands\/(\d{5}\/)?\d{16,23}\.\d+$/;
 const NUMBER = /^-?[0-9a-f]{1,20}$/;
 
 /** The folders that hold the entries of the queue with this prefix, which ends with a slash. */
@@ -24,6 +25,14 @@ export function isQueueKey(key: string, lease: bigint): boolean {
   const start = key.lastIndexOf("/") + 1;
   if (lease === 0n || start === 0) return false;
   return isNamedAfter(lease, key.slice(start)) || READ_OR_WRITE.test(key);
+}
+
+/**
+ * Whether a key with this lease keeps other clients out: it is a queue entry, or a worker's claim of
+ * a job. No wall clock may end such a key's lease.
+ */
+export function isExclusiveKey(key: string, lease: bigint): boolean {
+  return isQueueKey(key, lease) || lease !== 0n && JOB_CLAIM.test(key) && key.includes("__");
 }
 
 /** Whether a key below `prefix` is an entry of the queue at `prefix`, and not of a nested queue. */

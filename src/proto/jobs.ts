@@ -1,7 +1,7 @@
 /** Kvorum's own service that hands out the jobs of a queue. See `src/extras/jobs/README.md`. */
 import { HEADER } from "./header.ts";
 import { KeyValue, TxnRequest, TxnResponse } from "./kv.ts";
-import { Done, KEY_WATCH, KEY_WRITE, service, unary } from "./rpc.ts";
+import { Done, KEY_WATCH, KEY_WRITE, type Rpc, service, unary } from "./rpc.ts";
 import {
   bool,
   bytes,
@@ -123,4 +123,11 @@ export const WaitRequest: MessageSchema<WaitRequest> = /* @__PURE__ */ new Messa
 export const JOBS = /* @__PURE__ */ service("kvorum.Jobs", "/v3/jobs", () => ({
   Next: unary(140, "next", NextRequest, NextResponse, KEY_WRITE),
   Wait: unary(141, "wait", WaitRequest, Done, { ...KEY_WATCH, waits: true }),
+  /** `Next`, but refused below level 7, where that takes the items of etcd's queue too. */
+  NextOwn: unary(142, "nextown", NextRequest, NextResponse, KEY_WRITE),
 }));
+
+/** Whether a call's request is a {@linkcode NextRequest}. */
+export function isNext({ name }: Pick<Rpc, "name">): boolean {
+  return name === JOBS.Next.name || name === JOBS.NextOwn.name;
+}

@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
 import { COUNTERS_LEVEL, LEVEL } from "../../src/base/level.ts";
 import * as current from "../../src/client/mod.ts";
-import { JOBS } from "../../src/proto/jobs.ts";
+import { isNext } from "../../src/proto/jobs.ts";
 import { KEYS } from "../../src/proto/keys.ts";
 import { intercept } from "../client/recipes/intercept.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
@@ -44,7 +44,7 @@ Deno.test(`a cluster upgrades from ${PREVIOUS} under a working queue, and runs e
     const client = connect(library);
     intercept(client, async (method, _request, send) => {
       const response = await send();
-      if (method === JOBS.Next) takenByNext += response.taken.length;
+      if (isNext(method)) takenByNext += response.taken.length;
       return response;
     });
     const options = { ...OPTIONS, concurrency, signal: stopWorkers.signal };

@@ -4,7 +4,7 @@
  */
 import type { Backend } from "../../backend/backend.ts";
 import { equalBytes, latin1, latin1Bytes, prefixEnd } from "../../base/bytes.ts";
-import { folderOf, isQueueKey, queueFolders } from "../../base/queue_key.ts";
+import { folderOf, isExclusiveKey, queueFolders } from "../../base/queue_key.ts";
 import type { RecordFilter } from "../../core/mvcc/range_pass.ts";
 import { NO_LEASE, type RangeResult } from "../../core/mvcc/results.ts";
 import type { Machine } from "../../core/state_machine/machine.ts";
@@ -32,7 +32,7 @@ export function queueFilter(request: RangeRequest): RecordFilter {
     const lease = segment.lease(offset);
     if (lease === NO_LEASE) return false;
     const keyText = latin1(segment.key(offset));
-    return isQueueKey(keyText, lease) && folders.includes(folderOf(keyText));
+    return isExclusiveKey(keyText, lease) && folders.includes(folderOf(keyText));
   };
 }
 

@@ -1,5 +1,5 @@
 import type { LeaseId } from "../../base/ids.ts";
-import { folderOf, isQueueKey } from "../../base/queue_key.ts";
+import { folderOf, isExclusiveKey } from "../../base/queue_key.ts";
 
 /** The estimated memory per indexed key, if it shares neither its lease nor its `Folder`. */
 const ENTRY_BYTES = 640;
@@ -31,7 +31,7 @@ export interface QueueSearch {
 }
 
 /**
- * An index of the leased keys that hold or await locks (`base/queue_key.ts`). It finds the entries
+ * An index of the leased keys that hold or await locks, or claim jobs (`base/queue_key.ts`). It finds the entries
  * next to a waiter without scanning the lock's prefix. It is rebuilt from the leases, and never
  * stored.
  */
@@ -52,7 +52,7 @@ export class QueueIndex {
 
   /** Indexes a key that was attached to a lease. Returns false if the key is not a queue entry. */
   add(lease: LeaseId, keyText: string): boolean {
-    if (!isQueueKey(keyText, lease)) return false;
+    if (!isExclusiveKey(keyText, lease)) return false;
     const entry = { keyText, createRevision: 0 };
     this.#byLease.set(lease, (this.#byLease.get(lease) ?? new Map()).set(keyText, entry));
     const name = folderOf(keyText);

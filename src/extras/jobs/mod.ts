@@ -6,6 +6,7 @@
 import "../../base/dispose.ts";
 
 export { ItemQueue, PriorityQueue, Queue } from "./queue.ts";
+export type { QueueCodec, QueueOptions } from "./queue_options.ts";
 export { type DeadLetter, DeadLetters } from "./producer/dead_letters.ts";
 export type { EnqueuedJob, JobOptions, JobTiming } from "./producer/direct_jobs.ts";
 export type { JobRef } from "./layout/lookup.ts";

@@ -7,7 +7,7 @@ import { Machine } from "../../../src/core/state_machine/machine.ts";
 import { PagedMachine } from "../../../src/core/state_machine/paged/paged_machine.ts";
 import { create, decode } from "../../../src/proto/codec.ts";
 import { CommandKind, encodeNumberBody } from "../../../src/proto/command.ts";
-import { NextRequest } from "../../../src/proto/jobs.ts";
+import { NextRequest, NextStop } from "../../../src/proto/jobs.ts";
 import { PutRequest } from "../../../src/proto/kv.ts";
 import { KvModel, text } from "../../simulator/model/kv_model.ts";
 import { applyNextTo } from "../../simulator/model/next_model.ts";
@@ -215,4 +215,18 @@ Deno.test("a paged store reserves what a Next adds, and treats one that only fin
     grows && addedBytes > 250_000 && storageBytes >= addedBytes,
     `${storageBytes} ${addedBytes}`,
   );
+});
+
+Deno.test("Next takes an item of etcd's queue at level 6, and stops at it from level 7", () => {
+  const outcomes = [6, 7].map((level) => {
+    const machine = prepared(new Machine());
+    applyOne(machine, { kind: CommandKind.Level, body: encodeNumberBody(level), identity: null });
+    applyOne(machine, make.txn(putsOf({ "q/1879012345678901248": "" })));
+    const { taken, stop } = machine.apply(batch([next({ limit: 1 })])).results[0].response;
+    return { takenCount: taken.length, stop };
+  });
+  assertEquals(outcomes, [
+    { takenCount: 1, stop: NextStop.LIMIT },
+    { takenCount: 0, stop: NextStop.BLOCKED },
+  ]);
 });

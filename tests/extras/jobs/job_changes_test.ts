@@ -8,10 +8,9 @@ import {
   Queue,
   work,
 } from "../../../src/client/mod.ts";
-import { nextDueMs } from "../../../src/extras/jobs/worker/due.ts";
 import { countBelow, until, watched, withClient } from "../../client/recipes/fixture.ts";
 import { intercept, puts } from "../../client/recipes/intercept.ts";
-import { crash, deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
+import { crash, deadLetters, nextDueMs, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const QUIET = { untilEmpty: true, onError() {} };
 const fail = () => Promise.reject(new Error("fails"));
@@ -444,7 +443,7 @@ Deno.test("a queue names the fix for a mistaken call", () =>
 Deno.test("work() takes a queue with its codec, and untilEmpty returns when nothing is due", () =>
   withEachClaimer(async ({ client, member }) => {
     const queue = new Queue(client, "q", jsonCodec());
-    assertEquals(await nextDueMs(client, "q"), Infinity);
+    assertEquals(await nextDueMs(client), Infinity);
     await queue.enqueue({ n: 0 });
     const { end } = await hold(queue);
     await queue.enqueue({ n: 9 }, { delayMs: 5_000 });
@@ -453,7 +452,7 @@ Deno.test("work() takes a queue with its codec, and untilEmpty returns when noth
     await work(queue, { untilEmpty: true, concurrency: 2 }, async ({ data }) => {
       if (seen.push(data.n) === 2) await queue.enqueue({ n: 3 });
     });
-    assertEquals([seen, await nextDueMs(client, "q")], [
+    assertEquals([seen, await nextDueMs(client)], [
       [1, 2, 3],
       Math.ceil(client.clock.wallMs() + 5_000),
     ]);

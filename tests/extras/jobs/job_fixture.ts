@@ -1,13 +1,15 @@
 // deno-lint-ignore-file explicit-module-boundary-types -- test helpers
 /** Helpers for the tests of job queues. All use the queue `q`. */
-import { JOBS_LEVEL } from "../../../src/base/level.ts";
+import { OWN_JOBS_LEVEL } from "../../../src/core/state_machine/jobs/take_jobs.ts";
+import { JobKeys } from "../../../src/extras/jobs/layout/keys.ts";
+import { readNextDue } from "../../../src/extras/jobs/worker/due.ts";
 import { Queue, work } from "../../../src/client/mod.ts";
 import { withClient } from "../../client/recipes/fixture.ts";
 
 /**
  * Runs a test on a store whose workers claim with `Next`. Those of `withClient` compare revisions.
  */
-export const withNext = (run) => withClient(run, JOBS_LEVEL);
+export const withNext = (run) => withClient(run, OWN_JOBS_LEVEL);
 
 /** Runs a test once for each way of claiming. */
 export async function withEachClaimer(run) {
@@ -27,6 +29,8 @@ export async function take(client, count, options = {}, run = (_job) => {}) {
   });
   return jobs;
 }
+
+export const nextDueMs = async (client) => (await readNextDue(client, new JobKeys("q"))).dueMs;
 
 export const texts = (jobs) => jobs.map(({ item }) => item.text());
 

@@ -28,7 +28,7 @@ function meter(client, counts = { requests: 0, byNext: 0 }) {
   intercept(client, async (method, _request, send) => {
     counts.requests++;
     const response = await send();
-    if (method === JOBS.Next) counts.byNext += response.taken.length;
+    if (method === JOBS.NextOwn) counts.byNext += response.taken.length;
     return response;
   });
   const open = client.transport.open.bind(client.transport);
@@ -101,7 +101,7 @@ Deno.test("a worker never raises the level, and uses a higher one within a minut
     };
     await runJobs(5);
     assertEquals([workers.started.length, member.machine.level], [5, level]);
-    await member.reachLevel(6);
+    await member.reachLevel(7);
     await runJobs(60);
     workers.counts.byNext = workers.counts.requests = 0;
     await runJobs(10);
@@ -114,7 +114,7 @@ for (const code of ["UNIMPLEMENTED", "PERMISSION_DENIED"]) {
       for (const text of "abc") await new Queue(client, "q").enqueue(text);
       let rejected = 0;
       intercept(client, (method, _request, send) => {
-        if (method !== JOBS.Next) return send();
+        if (method !== JOBS.NextOwn) return send();
         rejected++;
         throw new KvorumError(code, "rejected");
       });
@@ -142,7 +142,7 @@ Deno.test("a worker frees the jobs of a Next whose retry has reached an older se
   withNext(async ({ client, pass }) => {
     await new Queue(client, "q").enqueue("job");
     const restore = intercept(client, async (method, _request, send) => {
-      if (method !== JOBS.Next) return send();
+      if (method !== JOBS.NextOwn) return send();
       restore();
       await send();
       throw outcomeUnknown(new KvorumError("UNIMPLEMENTED", "unknown method"));

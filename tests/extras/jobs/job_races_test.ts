@@ -167,7 +167,7 @@ Deno.test("a worker that was paused past its session does not start the job that
   withEachClaimer(async ({ client, connect, member, sleep, pass }) => {
     await new Queue(client, "q").enqueue("a");
     const worker = connect();
-    const claim = member.machine.level < 6 ? CLAIM : NEXT;
+    const claim = member.machine.level < 7 ? CLAIM : NEXT;
     const lateClaim = interceptOnce(worker, claim, async (send) => {
       const response = await send();
       sleep(600_000);

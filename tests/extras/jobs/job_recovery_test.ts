@@ -11,7 +11,7 @@ import { crash, deadLetters, take, texts, withEachClaimer, withNext } from "./jo
 
 const QUIET = { ttlSeconds: 600, reportStranded: false, onError() {} };
 const times = (count, make) => Promise.all(Array.from({ length: count }, make));
-const isClaim = (method, request) => method === JOBS.Next || puts(request, "__q/hands/");
+const isClaim = (method, request) => method === JOBS.NextOwn || puts(request, "__q/hands/");
 
 /** A worker that runs until it is disposed. So do the jobs "long" and "filler", until `finish`. */
 function startWorker(client, options = {}) {

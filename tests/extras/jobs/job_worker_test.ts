@@ -2,14 +2,14 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { KvorumError, outcomeUnknown, OutcomeUnknownError } from "../../../src/client/errors.ts";
 import { PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
-import { nextDueMs, untilDue } from "../../../src/extras/jobs/worker/due.ts";
+import { untilDue } from "../../../src/extras/jobs/worker/due.ts";
 import { JobKeys } from "../../../src/extras/jobs/layout/keys.ts";
 import { JobWatch } from "../../../src/extras/jobs/worker/watch.ts";
 import { workerClient } from "../../../src/extras/jobs/worker/worker_client.ts";
 import { op } from "../../../src/client/kv/txn.ts";
 import { countBelow, turn, until, watched, withClient } from "../../client/recipes/fixture.ts";
 import { intercept, puts } from "../../client/recipes/intercept.ts";
-import { crash, take, texts, withEachClaimer } from "./job_fixture.ts";
+import { crash, nextDueMs, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const keys = new JobKeys("q");
 const ID = `${"1".repeat(23)}.5`;
@@ -108,20 +108,20 @@ Deno.test("a queue is due at its soonest delayed job, and at once after a crash"
     const { client } = fixture;
     const queue = new Queue(client, "q");
     await client.put("q/1-settings", "");
-    assertEquals(await nextDueMs(client, "q"), Infinity);
+    assertEquals(await nextDueMs(client), Infinity);
     for (const delayMs of [900, 300, 600]) await queue.enqueue("later", { delayMs });
     await queue.enqueue("now");
-    assertEquals(await nextDueMs(client, "q"), 0);
-    const whileRunning = async () => assertEquals(await nextDueMs(client, "q"), 300);
+    assertEquals(await nextDueMs(client), 0);
+    const whileRunning = async () => assertEquals(await nextDueMs(client), 300);
     await crash(fixture, whileRunning, { reportStranded: false });
-    assertEquals(await nextDueMs(client, "q"), 0);
+    assertEquals(await nextDueMs(client), 0);
   }));
 
 Deno.test("an idle worker notices within a minute that a job became due during a suspension", () =>
   withClient(async ({ client, suspend, sleep, pass }) => {
     await new Queue(client, "q").enqueue("later", { delayMs: 3_600_000 });
     await using state = await watchQueue(client);
-    const known = { dueMs: await nextDueMs(client, "q"), watch: state.watch };
+    const known = { dueMs: await nextDueMs(client), watch: state.watch };
     let isDue = false;
     const waiting = untilDue(client, keys, known, 0, new AbortController().signal);
     waiting.then(() => isDue = true);
@@ -142,7 +142,7 @@ Deno.test("a large item that is being copied is active only, and leaves the queu
     intercept(worker, async (_method, request, send) => {
       if (puts(request, "__q/.data/")) {
         const waiting = await Array.fromAsync(queue.list("waiting"));
-        seen = [await queue.counts(), waiting, await nextDueMs(client, "q")];
+        seen = [await queue.counts(), waiting, await nextDueMs(client)];
       }
       return send();
     });

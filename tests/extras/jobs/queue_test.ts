@@ -13,7 +13,7 @@ import {
 import { sized } from "../../support/size.ts";
 
 testOnBoth("Queue delivers items in arrival order", async ({ client }) => {
-  const queue = new Queue(client, "q");
+  const queue = new Queue(client, "q", { etcdItems: true });
   for (const text of ["a", "b", "c"]) await queue.enqueue(text);
   // A queue with a similar name, and a key in the format of etcd's recipe.
   await new Queue(client, "q2").enqueue("other queue");
@@ -88,7 +88,7 @@ Deno.test("Queue.dequeue() returns a removed item even if its signal aborts", ()
 
 Deno.test("Queue.items() puts back an item that it removed after its reader left", () =>
   withClient(async ({ client, member }) => {
-    const queue = new Queue(client, "q");
+    const queue = new Queue(client, "q", { etcdItems: true });
     const { id: lease } = await client.leases.grant(60);
     await client.put("q/1732272000123456789", "only", { lease });
     const { made, release } = holdResponse(member);

@@ -116,7 +116,8 @@ Deno.test("work() reads the head of a backlog once for several jobs", () =>
       return send(method, request, ...rest);
     };
     assertEquals(texts(await take(client, 60)), items);
-    assert(reads <= 6, `${reads} reads`);
+    // One of them looks for overdue claims when the worker starts.
+    assert(reads <= 7, `${reads} reads`);
   }));
 
 Deno.test("work() notices what changes in a backlog between two reads of its head", () =>
@@ -267,8 +268,9 @@ for (const mode of ["a backlog", "an idle queue"]) {
     withEachClaimer(async ({ client, connect, member, pass }) => {
       const [queue, stop, done] = [new Queue(client, "q"), new AbortController(), []];
       if (mode === "a backlog") { for (let i = 0; i < jobCount; i++) await queue.enqueue(`${i}`); }
-      // Below level 6, each worker first sends one `Next` that the store rejects.
-      let requests = member.machine.level < 6 ? -workerCount : 0;
+      // Each worker first looks for overdue claims. Below level 7, it also sends one `NextOwn` that
+      // the store rejects.
+      let requests = -workerCount * (member.machine.level < 7 ? 2 : 1);
       const workers = Array.from({ length: workerCount }, () => {
         const own = connect();
         for (const method of ["call", "open"]) {

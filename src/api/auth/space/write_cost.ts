@@ -3,7 +3,7 @@ import { latin1 } from "../../../base/bytes.ts";
 import { LEASE_BYTES } from "../../../base/limits.ts";
 import { ATTACHMENT_BYTES } from "../../../core/lease/lease_table.ts";
 import type { StoreView } from "../../../core/mvcc/store_view.ts";
-import { JOBS, NEXT_JOBS_MAX, type NextRequest } from "../../../proto/jobs.ts";
+import { isNext, NEXT_JOBS_MAX, type NextRequest } from "../../../proto/jobs.ts";
 import { type ExtendedOp, operationsOf, outlineOfTxn, txnOfCall } from "../../../proto/keys.ts";
 import type { PutRequest, RequestOp, TxnRequest } from "../../../proto/kv.ts";
 import type { Rpc } from "../../../proto/rpc.ts";
@@ -31,7 +31,7 @@ export const GRANT_COST: WriteCost = {
 export function costOfCall(store: StoreView, rpc: Rpc, request: object): WriteCost {
   if (rpc.effect === "lease" && rpc.retry === "identified") return GRANT_COST;
   if (rpc.effect !== "write" || rpc.keys !== "relative") return NO_COST;
-  const next = rpc === JOBS.Next ? request as NextRequest : null;
+  const next = isNext(rpc) ? request as NextRequest : null;
   // The service rejects a limit outside these bounds.
   const claimBytes = Math.min(Math.max(0, next?.limit ?? 0), NEXT_JOBS_MAX) * CLAIM_BYTES;
   const extended = next?.txn ?? txnOfCall(rpc, request);

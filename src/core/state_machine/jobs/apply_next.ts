@@ -69,7 +69,7 @@ export function applyNext(state: MachineState, request: NextRequest): Outcome {
       executeTxn(store, request.txn, leaseExists, txnLimits));
   if (typeof result === "string") return result;
 
-  const taking: Taking = { store, txn: store.begin(), keys, request };
+  const taking: Taking = { store, txn: store.begin(), keys, request, level: state.level };
   for (const job of request.finished) finish(taking, job);
   const { taken, stop } = takeJobs(taking);
   taking.txn.end();

@@ -15,6 +15,8 @@ import {
 } from "./queue_head.ts";
 import { itemIdOf, type QueueKeys } from "./queue_keys.ts";
 
+/** The level from which `Next` takes no item of etcd's queue, which may be a user's record. */
+export const OWN_JOBS_LEVEL = 7;
 /** The most bytes of values and records in a response, which must fit the table of retries. */
 export const TAKEN_BYTES_MAX = 262_144;
 /** No larger record is parsed. Those of a worker stay below it. */
@@ -23,6 +25,9 @@ const RECORD_BYTES_MAX = 16_384;
 const NO_PRIORITY = 100_000;
 /** The fields that describe a job only while it waits. */
 const WAITING_FIELDS = ["inOrder", "releasedAfter", "postponed", "isolatedAttempt"];
+
+/** The ID of a job that is an item of etcd's queue. */
+const ETCD_ITEM = /^\d{19}\./;
 
 /** The state of a job. Fields that are not named here are kept. */
 type JobRecord = { attempts: number } & Record<string, unknown>;
@@ -39,6 +44,8 @@ export interface Taking {
   readonly txn: WriteTxn;
   readonly keys: QueueKeys;
   readonly request: NextRequest;
+  /** The cluster's feature level. */
+  readonly level: number;
 }
 
 /** Takes jobs in their order, until the limit or one that it cannot take. */
@@ -68,7 +75,7 @@ export function takeJobs(taking: Taking): { taken: TakenJob[]; stop: number } {
 
 /** The first jobs in the order in which they run, or null if only a worker can tell that. */
 function candidatesOf(
-  { store, keys, request: { limit, nowMs } }: Taking,
+  { store, keys, request: { limit, nowMs }, level }: Taking,
 ): { candidates: Candidate[]; hasMore: boolean } | null {
   // They go first, and how they are recovered depends on the worker's options.
   if (abandonedCount(store, keys) > 0) return null;
@@ -77,6 +84,8 @@ function candidatesOf(
   const items = windowOf(store, keys, keys.items, Math.max(WINDOW_JOBS_MIN, limit));
   const rests = [ready.rest, due.rest, items.rest];
   if (rests.includes("obscured") || items.jobs.some(isUnorderedItem)) return null;
+  // Only the worker knows whether its queue accepts such items.
+  if (level >= OWN_JOBS_LEVEL && items.jobs.some(({ id }) => ETCD_ITEM.test(id))) return null;
   const arrivalOf = (job: WaitingJob) => recordOf(store, job)?.inOrder ? job.modRevision : 0;
   const candidates = [
     ...ready.jobs.map((job) => candidateOf(job, false, arrivalOf(job))),

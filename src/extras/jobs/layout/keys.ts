@@ -124,9 +124,9 @@ export class JobKeys {
   /** The other records below `retry`, by due time. */
   readonly scheduled: KeyInterval;
 
-  constructor(name: string) {
+  constructor(name: string, acceptsEtcdItems = false) {
     this.name = name;
-    this.items = new QueueItems(name);
+    this.items = new QueueItems(name, acceptsEtcdItems);
     this.prefix = `__${name}/`;
     this.active = `${this.prefix}.active/`;
     this.claims = `${this.prefix}hands/`;

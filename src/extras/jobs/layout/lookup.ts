@@ -149,7 +149,8 @@ async function findById(
   if (active) return found(active, "active", claim ? "active" : "waiting");
   if (ready) return found(ready, "retry", "waiting");
   if (dead) return found(dead, "dead", "dead");
-  const item = [queued, moved].find((kv) => kv?.modRevision === revisionOf(id));
+  const items = keys.items.accepts(itemId) ? [queued, moved] : [moved];
+  const item = items.find((kv) => kv?.modRevision === revisionOf(id));
   if (item) return found(item, "item", item === moved && movedClaim ? "active" : "waiting");
   if (data.kvs.length === 0) return null;
   const kv = await findScheduled(client, keys, id, data.kvs, { ...options, revision });

@@ -9,6 +9,8 @@ import { isUnorderedItem, unorderedSearchEnd } from "./first_layout.ts";
 
 /** After `name/`: a timestamp of etcd's queue or of ours, or a priority and a sequence number. */
 const ITEM_ID = /^(?:\d{19}|\d{23}|\d{5}\/\d{16})$/;
+/** After `name/`: a time of etcd's queue. Users' own records have such IDs too. */
+const ETCD_ITEM_ID = /^\d{19}$/;
 /** The priority of items that have none: they come after all others. */
 export const NO_PRIORITY = 100_000;
 /** The most keys per request while searching for items among other keys. */
@@ -24,9 +26,14 @@ const FOREIGN_TIMED_ITEM = /^\d{5}\/1(?:\d{18}|\d{22})$/;
  */
 export const HEAD_SIZE = 16;
 
-/** Whether the part of a key after `name/` is an item's. Other keys there belong to other users. */
+/** Whether the part of a key after `name/` can be an item's, in a queue with any options. */
 export function isItemId(id: string): boolean {
   return ITEM_ID.test(id);
+}
+
+/** Whether the part of a key after `name/` is an item's only with the option `etcdItems`. */
+export function isEtcdItemId(id: string): boolean {
+  return ETCD_ITEM_ID.test(id);
 }
 
 /** An item's priority. Items without one come after all others. */
@@ -55,8 +62,11 @@ export class QueueItems {
   readonly prefix: string;
   /** Contains every item, and possibly other keys. */
   readonly range: { readonly from: Data; readonly to: Data };
+  /** The queue's option `etcdItems`. */
+  readonly acceptsEtcdItems: boolean;
 
-  constructor(name: string) {
+  constructor(name: string, acceptsEtcdItems: boolean) {
+    this.acceptsEtcdItems = acceptsEtcdItems;
     this.prefix = `${checkString(name)}/`;
     this.range = digitsAfter(this.prefix);
   }
@@ -65,10 +75,15 @@ export class QueueItems {
     return name.slice(this.prefix.length);
   }
 
+  /** Whether the part of a key after `name/` is an item's. Other keys belong to other users. */
+  accepts(id: string): boolean {
+    return isItemId(id) && (this.acceptsEtcdItems || !isEtcdItemId(id));
+  }
+
   /** The items among some keys, in delivery order. */
   among(kvs: readonly KeyValue[]): Item[] {
     return kvs.map((kv) => ({ kv, id: this.idOf(kv) }))
-      .filter(({ id }) => isItemId(id))
+      .filter(({ id }) => this.accepts(id))
       .sort((a, b) => priorityOf(a.id) - priorityOf(b.id) || a.kv.modRevision - b.kv.modRevision);
   }
 
@@ -76,7 +91,7 @@ export class QueueItems {
   isUniform(kvs: readonly KeyValue[]): boolean {
     const ids = kvs.map((kv) => this.idOf(kv));
     return ids.every((id) =>
-      isItemId(id) && !isUnorderedItem(id) && priorityOf(id) === priorityOf(ids[0])
+      this.accepts(id) && !isUnorderedItem(id) && priorityOf(id) === priorityOf(ids[0])
     );
   }
 
@@ -92,7 +107,7 @@ export class QueueItems {
   ): Promise<Item[]> {
     const items = this.among(page.kvs);
     if (items.length === 0) return await this.#beyond(client, page, signal);
-    const lastId = this.idOf(page.kvs.findLast((kv) => isItemId(this.idOf(kv))) as KeyValue);
+    const lastId = this.idOf(page.kvs.findLast((kv) => this.accepts(this.idOf(kv))) as KeyValue);
     if (!page.more || !isUnorderedItem(lastId)) return items;
     // Items with a lower revision may follow the page.
     const from = keyAfter(page.kvs[page.kvs.length - 1]);

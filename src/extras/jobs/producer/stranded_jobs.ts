@@ -13,7 +13,7 @@ import type { KeyValue } from "../../../client/kv/key_value.ts";
 import { compare, op } from "../../../client/kv/txn.ts";
 import { newJob, storeOp, withId } from "./direct_jobs.ts";
 import type { JobKeys } from "../layout/keys.ts";
-import { keyAfter } from "../layout/queue_items.ts";
+import { isEtcdItemId, keyAfter } from "../layout/queue_items.ts";
 
 /** Ends the key of an item of this queue, or of a queue with a longer name. */
 const ITEM_SUFFIX = /(?:^|\/)(?:\d{19}|\d{23}|\d{5}\/\d{16})$/;
@@ -34,6 +34,13 @@ export interface AdoptOptions extends WaitOptions {
 /** The key after `name/` that a stranded key has, or had before it moved to `taken/`. */
 function nameOf(keys: JobKeys, kv: KeyValue): string {
   return keys.taken.itemIdOf(kv) ?? keys.items.idOf(kv);
+}
+
+/** Whether a key is an item of this queue, or may be one of a queue with a longer name. */
+function isItem(keys: JobKeys, kv: KeyValue): boolean {
+  const id = keys.items.idOf(kv);
+  const isIgnored = keys.taken.itemIdOf(kv) === null && isEtcdItemId(id) && !keys.items.accepts(id);
+  return !isIgnored && ITEM_SUFFIX.test(nameOf(keys, kv));
 }
 
 /** Reads a key that is no item. Null if it is leased, like a lock's, or a worker is running it. */
@@ -76,7 +83,7 @@ export async function findStranded(
     assert(read.succeeded, "A transaction without conditions succeeds");
     revision ||= read.revision;
     for (const found of read.results.flatMap(({ kvs }) => kvs)) {
-      if (found.createRevision <= afterRevision || ITEM_SUFFIX.test(nameOf(keys, found))) continue;
+      if (found.createRevision <= afterRevision || isItem(keys, found)) continue;
       const kv = await readIfStranded(client, keys, found, options);
       if (kv !== null) return { kv, revision: read.revision };
       if (++requests >= SEARCH_REQUESTS_MAX) return { kv: null, revision };
@@ -103,7 +110,7 @@ export async function adoptStranded(
   for (const prefix of [keys.taken.prefix, keys.items.prefix]) {
     const found: KeyValue[] = [];
     for await (const kv of client.entries({ prefix }, { ...wait, keysOnly: true })) {
-      if (!ITEM_SUFFIX.test(nameOf(keys, kv))) found.push(kv);
+      if (!isItem(keys, kv)) found.push(kv);
     }
     for (const each of found.sort((a, b) => a.modRevision - b.modRevision)) {
       const kv = await readIfStranded(client, keys, each, wait);

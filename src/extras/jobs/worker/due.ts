@@ -1,11 +1,12 @@
 /** When a queue next has work, and how a worker without a session waits for that. */
 import type { Clock } from "../../../base/clock.ts";
 import type { KvorumClient, WaitOptions } from "../../../client/client.ts";
+import type { KeyValue } from "../../../client/kv/key_value.ts";
 import type { RangeResult } from "../../../client/kv/results.ts";
 import { pause } from "../../../platform/wait.ts";
 import { asOperation } from "../../../client/tracing/trace_context.ts";
 import { op } from "../../../client/kv/txn.ts";
-import { JobKeys } from "../layout/keys.ts";
+import type { JobKeys } from "../layout/keys.ts";
 import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";
 import type { IdleState, IdleWatch } from "./claimer.ts";
 import { JobWait } from "./wait.ts";
@@ -17,16 +18,16 @@ const SLEEP_MS_MAX = 60_000;
 /** After so many wake-ups without a job, a worker opens a session, which measures its skew anew. */
 const VAIN_WAKE_UPS_MAX = 16;
 
-/**
- * When the queue's next job is due, in ms since 1970: in the past if one may run now, and Infinity
- * if there is none. Running jobs do not count. It only reads.
- */
-export async function nextDueMs(
-  client: KvorumClient,
-  name: string,
-  options: WaitOptions = {},
-): Promise<number> {
-  return (await readNextDue(client, new JobKeys(name), options)).dueMs;
+/** What a queue holds at one revision. */
+export interface NextDue {
+  /**
+   * When its next job is due, in ms since 1970: in the past if one may run now, and Infinity if
+   * there is none. Running jobs do not count.
+   */
+  readonly dueMs: number;
+  /** The claims of its running jobs. */
+  readonly claims: readonly KeyValue[];
+  readonly revision: number;
 }
 
 /**
@@ -91,27 +92,29 @@ export function sleep(clock: Clock, delayMs: number, sleeper: { wake(): void }):
   return woken.then(() => timer?.stop());
 }
 
-async function readNextDue(
+/** Finds out when the queue next has work. It only reads. */
+export async function readNextDue(
   client: KvorumClient,
   keys: JobKeys,
-  options: WaitOptions,
-): Promise<{ readonly dueMs: number; readonly revision: number }> {
+  options: WaitOptions = {},
+): Promise<NextDue> {
   const txn = client.txn().do(
     op.range(keys.items.range, { limit: HEAD_SIZE, keysOnly: true }),
     op.range(digitsAfter(keys.retry), { limit: HEAD_SIZE }),
     ...readClaimsOps(keys),
   );
   const { revision, results } = await asOperation("find due jobs", () => txn.commit(options));
-  const [head, records, ...claims] = results as readonly RangeResult[];
-  const { held, unheld } = claimedJobsIn(keys, claims);
-  if (unheld.length > 0) return { dueMs: 0, revision };
+  const [head, records, ...claimed] = results as readonly RangeResult[];
+  const { held, unheld } = claimedJobsIn(keys, claimed);
+  const claims = held.map(({ claimKey }) => claimKey);
+  if (unheld.length > 0) return { dueMs: 0, claims, revision };
   // A large item stays in the queue while its worker copies it.
   const copied = new Set(held.map(({ record }) => record.source));
   const others = { ...head, kvs: head.kvs.filter(({ name }) => !copied.has(name)) };
   const hidesItems = others.kvs.length === 0 && head.more;
   if (hidesItems || (await keys.items.first(client, others, true, options.signal)).length > 0) {
-    return { dueMs: 0, revision };
+    return { dueMs: 0, claims, revision };
   }
   const [next] = keys.jobsIn(keys.retry, records.kvs);
-  return { dueMs: next === undefined ? Infinity : keys.dueMsOf(next.kv), revision };
+  return { dueMs: next === undefined ? Infinity : keys.dueMsOf(next.kv), claims, revision };
 }

@@ -10,7 +10,6 @@ import type { JobKeys, StoredJob } from "../layout/keys.ts";
 import {
   digitsAfter,
   HEAD_SIZE,
-  isItemId,
   keyAfter,
   NO_PRIORITY,
   priorityOf,
@@ -209,7 +208,7 @@ export class JobHead {
     const found = await items.first(client, head, !hasValues, lost);
     let isCurrent: Comparison | null = null;
     const last = head.kvs.at(-1);
-    if (last === undefined || head.kvs.some((kv) => isItemId(items.idOf(kv)))) {
+    if (last === undefined || head.kvs.some((kv) => items.accepts(items.idOf(kv)))) {
       const to = last === undefined ? items.range.to : keyAfter(last);
       const { key, rangeEnd } = toInterval({ from: items.range.from, to });
       isCurrent = { wire: { ...compare.modRevision(key, "<", revision + 1).wire, rangeEnd } };

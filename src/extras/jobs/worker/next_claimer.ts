@@ -1,7 +1,7 @@
 /**
- * Claims jobs with `Next` and waits for them with `Wait`, from feature level 6. The server chooses
- * the jobs, so workers do not race. It falls back to `CompareClaimer` for jobs that `Next` cannot
- * claim, and wherever the store lacks the call.
+ * Claims jobs with `Next` and waits for them with `Wait`. The server chooses the jobs, so workers
+ * do not race. It falls back to `CompareClaimer` for jobs that `Next` cannot claim, and wherever
+ * the store lacks the call.
  */
 import { backoffMs } from "../../../base/backoff.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -112,8 +112,10 @@ export class NextClaimer extends CompareClaimer {
     const read = findsSuccessors ? op.range(keys.scheduled, { limit: HEAD_SIZE }) : null;
     const others = ending.filter(({ type }) => type !== "done").map((it) => outcomeOps(keys, it));
     const request = this.#request(ending, read === null ? others : [...others, read], free);
+    // Safety: below level 7, `Next` takes every key that looks like an item of etcd's queue.
+    const method = keys.items.acceptsEtcdItems ? JOBS.Next : JOBS.NextOwn;
     const response = await withSessionLease(
-      client.call(JOBS.Next, () => request, (response) => response, untilLost(this.session)),
+      client.call(method, () => request, (response) => response, untilLost(this.session)),
     );
     const { header, txn, taken, stop } = response;
     const won = taken.map((job) => claimOf(keys, job, header!.revision));

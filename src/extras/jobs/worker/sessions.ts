@@ -13,7 +13,8 @@ import {
 } from "../../../client/recipes/sessions/hold.ts";
 import { untilMayHold } from "../../../client/recipes/sessions/hold_off.ts";
 import { isRejectedAsFull } from "../../../client/recipes/server_errors.ts";
-import { nextDueMs, untilDue } from "./due.ts";
+import { readNextDue, untilDue } from "./due.ts";
+import { reportOverdueClaims } from "./overdue_claims.ts";
 import type { IdleState } from "./claimer.ts";
 import { HOLD_OFF } from "./steps.ts";
 import { JobWorker, type WorkerContext } from "./worker.ts";
@@ -21,6 +22,8 @@ import { workerClient } from "./worker_client.ts";
 
 /** A worker retries this often while the store rejects its claims as full. */
 const FULL_RETRY_MS = 2_000;
+/** How often a worker with `untilEmpty` checks whether an overdue claim has ended. */
+const OVERDUE_POLL_MS = 500;
 
 /**
  * Runs jobs until the signal aborts or, with `untilEmpty`, until none is due.
@@ -39,13 +42,23 @@ export async function runJobs(
   let lostRaces = 0;
   const holdOffMs = () => lostRaces === 0 ? 0 : backoffMs(HOLD_OFF, 2 * (lostRaces - 1), prng);
   let hasFailed = false;
+  let wasOverdue = false;
   // The first session starts at once, so that a worker that may not open one fails at its start.
   for (let isFirst = true; !signal.aborted; isFirst = false) {
     try {
-      if (untilEmpty) {
-        const dueMs = await nextDueMs(client, keys.name, { signal, deadlineMs: Infinity });
+      if (untilEmpty || isFirst) {
+        const wait = { signal, deadlineMs: Infinity };
+        const { dueMs, claims } = await readNextDue(client, keys, wait);
         onResponse();
-        if (dueMs > clock.wallMs()) return;
+        const isOverdue = await reportOverdueClaims(client, keys.name, claims, wait);
+        // An overdue claim may have ended between the two reads.
+        const isDone = claims.length === 0 || !isOverdue && !wasOverdue;
+        wasOverdue = isOverdue;
+        if (untilEmpty && dueMs > clock.wallMs()) {
+          if (isDone) return;
+          if (isOverdue) await pause(clock, OVERDUE_POLL_MS, signal);
+          continue;
+        }
       } else if (hasFailed) await untilDue(client, keys, null, holdOffMs(), signal);
       hasFailed = false;
       const idle = await runUntilIdle(client, context, options, signal);

@@ -52,17 +52,18 @@ async function move(
   partBytes: number,
 ): Promise<Claim | null> {
   const { id, record } = claim;
-  const held = session.client.txn().when(
-    isHeld(keys, claim),
-    compare.modRevision(key, "==", modRevision),
-    keys.taken.isUnheld(itemIdOf(id)),
-  );
+  const held = () =>
+    session.client.txn().when(
+      isHeld(keys, claim),
+      compare.modRevision(key, "==", modRevision),
+      keys.taken.isUnheld(itemIdOf(id)),
+    );
   const deleteFrom = (part: number) =>
     op.delete({ from: keys.partOf(id, part), to: `${keys.dataOf(id).prefix}:` });
   try {
     for (let part = 0;; part++) {
       const end = (part + 1) * partBytes;
-      const copy = held.do(op.put(keys.partOf(id, part), value.subarray(end - partBytes, end)));
+      const copy = held().do(op.put(keys.partOf(id, part), value.subarray(end - partBytes, end)));
       if (end < value.length) {
         if (!(await copy.commit(untilLost(session))).succeeded) return null;
         continue;
@@ -85,7 +86,7 @@ async function move(
   } catch (error) {
     // Unfinished copies could fill the headroom for good. Safety: `held` proves that the original
     // exists.
-    if (isRejectedAsFull(error)) await held.do(deleteFrom(0)).commit(untilLost(session));
+    if (isRejectedAsFull(error)) await held().do(deleteFrom(0)).commit(untilLost(session));
     throw error;
   }
 }

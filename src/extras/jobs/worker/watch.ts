@@ -93,7 +93,7 @@ export class JobWatch implements IdleWatch {
   #onItems({ revision, events }: WatchBatch): void {
     for (const { type, kv } of events) {
       const id = this.#keys.items.idOf(kv);
-      if (!isItemId(id)) continue;
+      if (!this.#keys.items.accepts(id)) continue;
       if (type === "delete") this.#reasons.delete(id);
       else this.#add(this.#reasons.size < TRACKED_MAX ? id : MANY_ITEMS, revision);
     }

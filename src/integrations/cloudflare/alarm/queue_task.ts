@@ -4,8 +4,7 @@ import { toInterval } from "../../../client/kv/key_range.ts";
 import { KeyValue } from "../../../client/kv/key_value.ts";
 import type { ClaimedJob } from "../../../extras/jobs/worker/handler.ts";
 import { JobKeys } from "../../../extras/jobs/layout/keys.ts";
-import { nextDueMs } from "../../../extras/jobs/worker/due.ts";
-import { isItemId } from "../../../extras/jobs/layout/queue_items.ts";
+import { readNextDue } from "../../../extras/jobs/worker/due.ts";
 import { checkWorkOptions, work, type WorkOptions } from "../../../extras/jobs/work.ts";
 import { create } from "../../../proto/codec.ts";
 import { type Event, EventType } from "../../../proto/kv.ts";
@@ -40,7 +39,7 @@ export class QueueTask implements DeclaredTask {
     handler: (job: ClaimedJob) => void | Promise<void>,
   ) {
     checkWorkOptions(options);
-    this.#keys = new JobKeys(queue);
+    this.#keys = new JobKeys(queue, options.etcdItems);
     this.name = queueTaskName(queue);
     this.#queue = queue;
     this.#options = options;
@@ -67,8 +66,8 @@ export class QueueTask implements DeclaredTask {
     this.dueMs = Infinity;
     this.awaitsExpiry = false;
     try {
-      const [dueMs, { count: claimCount }] = await Promise.all([
-        nextDueMs(client, this.#queue),
+      const [{ dueMs }, { count: claimCount }] = await Promise.all([
+        readNextDue(client, this.#keys),
         client.range({ prefix: this.#keys.claims }, { countOnly: true }),
       ]);
       this.dueMs = Math.min(this.dueMs, Math.max(dueMs, client.clock.wallMs()));
@@ -105,7 +104,7 @@ export class QueueTask implements DeclaredTask {
       else this.awaitsExpiry = true;
     } else if (type === EventType.DELETE) return;
     else if (kv.name.startsWith(retry)) dueMs = Math.max(nowMs, this.#keys.dueMsOf(kv) || 0);
-    else if (isItemId(items.idOf(kv))) dueMs = nowMs;
+    else if (items.accepts(items.idOf(kv))) dueMs = nowMs;
     this.dueMs = Math.min(this.dueMs, dueMs);
   }
 }

@@ -10,7 +10,7 @@ import { KvorumClient } from "../../../client/client.ts";
 import { KvorumError } from "../../../client/errors.ts";
 import { ConnectionStatus } from "../../../client/transport/connection_status.ts";
 import type { ClientTransport } from "../../../client/transport/transport.ts";
-import { JOBS } from "../../../proto/jobs.ts";
+import { isNext } from "../../../proto/jobs.ts";
 import { KV } from "../../../proto/kv.ts";
 import { LEASE, type LeaseGrantRequest, type LeaseGrantResponse } from "../../../proto/lease.ts";
 import { OBJECT_CONTEXT } from "../client/binding_transport.ts";
@@ -92,7 +92,7 @@ export class TaskSessions implements AlarmTask {
       status,
       host,
       call: async (method, request, toResult, options) => {
-        const mayClaim = method.name === KV.Txn.name || method.name === JOBS.Next.name;
+        const mayClaim = method.name === KV.Txn.name || isNext(method);
         while (mayClaim && budget.isSpent) await budget.nextInvocation();
         status.ended.throwIfAborted();
         if (method.name === LEASE.LeaseGrant.name) {

@@ -33,9 +33,9 @@ export const REQUIRED_EVENTS: readonly string[] = [
  */
 const MODES = {
   "by comparison": { levels: [5, 5], oldShare: 0 },
-  "with Next and Wait": { levels: [6, 6], oldShare: 0 },
-  "in both ways at once": { levels: [6, 6], oldShare: 0.5 },
-  "while the level rises": { levels: [5, 6], oldShare: 0 },
+  "with Next and Wait": { levels: [7, 7], oldShare: 0 },
+  "in both ways at once": { levels: [7, 7], oldShare: 0.5 },
+  "while the level rises": { levels: [6, 7], oldShare: 0 },
 };
 
 /** Runs one seed, and adds how often each thing has happened to `counts`. Returns its trace. */

@@ -32,7 +32,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { MultiplexServer } from "../../../support/multiplex_server.ts";
-import { JOBS_LEVEL } from "../../../../src/base/level.ts";
+import { OWN_JOBS_LEVEL } from "../../../../src/core/state_machine/jobs/take_jobs.ts";
 import {
   connect,
   KvorumError,
@@ -407,7 +407,7 @@ export class Simulation {
     const worker = { name, concurrency, stop: new AbortController(), ...process };
     this.trace.push(`start ${name} ${JSON.stringify({ concurrency, isOld })}`);
     intercept(worker.client, async (method, request, send) => {
-      const isOfJobs = method === JOBS.Next || method === JOBS.Wait;
+      const isOfJobs = method === JOBS.NextOwn || method === JOBS.Wait;
       if (isOld && isOfJobs) throw new KvorumError("UNIMPLEMENTED", "unknown method");
       if (worker.isCutOff && this.#beginsOutage(worker, request)) {
         worker.link.trouble = "deafClient";
@@ -417,7 +417,7 @@ export class Simulation {
       const response = await send();
       this.#count("keys read", keysIn(response));
       if (puts(txn, "__q/.retry/0.")) this.#noteReturnedJobs(txn);
-      if (worker.losesResponse && (method === JOBS.Next || puts(request, "__q/hands/"))) {
+      if (worker.losesResponse && (method === JOBS.NextOwn || puts(request, "__q/hands/"))) {
         worker.losesResponse = false;
         this.#count("lost responses");
         this.trace.push(`  ${name} loses a response`);
@@ -428,7 +428,7 @@ export class Simulation {
       const choices = response?.results?.[0]?.results ?? [];
       this.#hasLostClaim ||= choices.some((choice) => choice === null || choice?.index > 0);
       if (method === JOBS.Wait) this.#count("wake-ups");
-      if (method === JOBS.Next) this.#count("claims by Next", response.taken.length);
+      if (method === JOBS.NextOwn) this.#count("claims by Next", response.taken.length);
       return response;
     });
     const options = {
@@ -462,7 +462,8 @@ export class Simulation {
     if (cutOffFrom === "start") {
       return puts(request, "__q/.active/") && !puts(request, "__q/hands/");
     }
-    const finishesByNext = request.finished?.length > 0 && this.#member.machine.level >= JOBS_LEVEL;
+    const finishesByNext = request.finished?.length > 0 &&
+      this.#member.machine.level >= OWN_JOBS_LEVEL;
     return finishesByNext || deletes(request, "__q/hands/");
   }
 

@@ -52,6 +52,8 @@ export class JobScenario implements Scenario {
     }
     const done = new AbortController();
     const options = {
+      // Without this, a worker sends `Next` only from level 7.
+      etcdItems: true,
       ttlSeconds: TTL_SECONDS,
       signal: AbortSignal.any([signal, done.signal]),
       concurrency: prng.between(1, 4),
