@@ -140,8 +140,8 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a read sees a lease that is due",
     file: "backend/serverless/log/read_barrier.ts",
-    search: "return await this.#expireLeases(footprint, startedMs + expiryMsMax);",
-    replace: "return;",
+    search: "await this.#expireLeases(footprint, startedMs + expiryMsMax);",
+    replace: "",
     caughtBy: [
       "backend/serverless/sleeping_test.ts",
       "an instance also sleeps during an outage, and then waits for the database",
