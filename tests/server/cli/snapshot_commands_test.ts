@@ -86,13 +86,13 @@ Deno.test("kvorum snapshot restore restores a snapshot, and skips revisions", as
   assertEquals(plain.store.compactRevision, -1);
 
   const pair = "--initial-cluster=default=http://localhost:2380,b=http://localhost:2381";
-  for (
-    const [name, flag, revision] of [["pair", pair, 1e9 + 4], ["kept", "--bump-revision=0", 4]]
-  ) {
-    await cli.succeeds(restore(name, flag));
-    const { store } = await restoredMachine(`${dir}/${name}`);
-    assertEquals([store.revision, store.compactRevision], [revision, -1]);
-  }
+  assertStringIncludes(await cli.succeeds(restore("pair", pair)), "has feature level 7");
+  assertEquals((await restoredMachine(`${dir}/pair`)).awaitsResume, true);
+  const pinned = await cli.fails(restore("pinned", pair, "--feature-level=6"));
+  assertStringIncludes(pinned, "restore one member");
+  await cli.succeeds(restore("kept", "--bump-revision=0"));
+  const { store: kept } = await restoredMachine(`${dir}/kept`);
+  assertEquals([kept.revision, kept.compactRevision], [4, -1]);
 
   const output = await cli.succeeds(
     restore("bumped", "--bump-revision", "1000000000", "--mark-compacted"),
