@@ -6,7 +6,7 @@ import {
   assertFalse,
   assertStringIncludes,
 } from "@std/assert";
-import { cpSync, readdirSync } from "node:fs";
+import { constants, cpSync, readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "../support/free_ports.ts";
@@ -302,6 +302,50 @@ Deno.test("a command for keys stays on Node.js, unless Deno would act differentl
     assertEquals(await run("get k", { [name]: value }), "deno 9.0.0\n", name);
   }
 });
+
+for (const hasExtraCa of [false, true]) {
+  const setting = `${hasExtraCa ? "with" : "without"} NODE_EXTRA_CA_CERTS`;
+  const caFile = fileURLToPath(new URL("../vectors/tls/ca.crt", import.meta.url));
+  const variables = () => ({
+    PATH: `${dirname(Deno.execPath())}:${Deno.env.get("PATH")}`,
+    HOME: tempDirectory(),
+    ...hasExtraCa && { NODE_EXTRA_CA_CERTS: caFile },
+  });
+
+  Deno.test(`a get sends a User-Agent, ${setting}`, { ignore }, async () => {
+    const agents = new Set();
+    await using gateway = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, (it) => {
+      agents.add(it.headers.get("user-agent"));
+      return new Response(null, { status: 403 });
+    });
+    const flags = [`--endpoints=127.0.0.1:${gateway.addr.port}`, "--command-timeout=5s"];
+    await outputOf([await unpackedCommand(), "get", "k", ...flags], variables());
+    assertEquals({ isAsked: agents.size > 0, lacksAgent: agents.has(null) }, {
+      isAsked: true,
+      lacksAgent: false,
+    });
+  });
+
+  Deno.test(`a command in the background leaves a shared pipe blocking, ${setting}`, {
+    ignore: ignore || Deno.build.os !== "linux",
+  }, async () => {
+    await using served = new ServedMember(new LocalMember());
+    const script = `id=$("$0" "$1" lease grant 600 | cut -d' ' -f2)
+      "$0" "$1" lease keep-alive $id >"$HOME/alive" &
+      until [ -s "$HOME/alive" ]; do sleep 0.1; done
+      grep flags /proc/$$/fdinfo/2; kill $!; wait`;
+    const { stdout } = await new Deno.Command("bash", {
+      args: ["-c", script, await node(), await unpackedCommand()],
+      clearEnv: true,
+      env: { ...variables(), KVORUM_ENDPOINTS: served.url },
+    }).output();
+    const flags = parseInt(new TextDecoder().decode(stdout).split(":")[1], 8);
+    assertEquals({ isKnown: flags >= 0, isNonBlocking: (flags & constants.O_NONBLOCK) !== 0 }, {
+      isKnown: true,
+      isNonBlocking: false,
+    });
+  });
+}
 
 Deno.test("a get loads neither Node.js's HTTP client nor a store", { ignore }, async () => {
   await using served = new ServedMember(new LocalMember());

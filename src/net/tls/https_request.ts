@@ -10,6 +10,7 @@ import { NodeSocket } from "../sockets/node_socket.ts";
 import { closeQuietly, type Socket, writeAll } from "../sockets/socket.ts";
 import { SocketEndedError, SocketReader } from "../sockets/socket_reader.ts";
 import { connectTls, type TlsClientOptions } from "./connect_tls.ts";
+import { USER_AGENT } from "../../version.ts";
 
 /** The largest response body that is read. */
 const RESPONSE_BYTES_MAX = 1_048_576;
@@ -67,7 +68,7 @@ function encodeRequest(
   given: Readonly<Record<string, string>>,
 ): Uint8Array {
   // `Headers` rejects line breaks in values.
-  const headers = new Headers({ ...given, host, connection: "close" });
+  const headers = new Headers({ "user-agent": USER_AGENT, ...given, host, connection: "close" });
   if (body.length > 0) headers.set("content-length", String(body.length));
   const fields = [...headers].map(([name, value]) => `${name}: ${value}\r\n`).join("");
   const method = body.length === 0 ? "GET" : "POST";

@@ -3,6 +3,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { type Socket, writeAll } from "../sockets/socket.ts";
 import type { SocketReader } from "../sockets/socket_reader.ts";
+import { USER_AGENT } from "../../version.ts";
 
 /** The constant in `Sec-WebSocket-Accept`. Ref: RFC 6455 §1.3. */
 const GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -45,7 +46,7 @@ export async function clientHandshake(
 ): Promise<void> {
   const key = randomBytes(16).toString("base64");
   const request = `GET ${url.pathname}${url.search} HTTP/1.1\r\nHost: ${url.host}\r\n` +
-    `Upgrade: websocket\r\nConnection: Upgrade\r\n` +
+    `User-Agent: ${USER_AGENT}\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n` +
     (protocol === "" ? "" : `Sec-WebSocket-Protocol: ${protocol}\r\n`) +
     `Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${key}\r\n\r\n`;
   await writeAll(socket, new TextEncoder().encode(request));
