@@ -39,6 +39,8 @@ export interface Row extends ClusterSettings {
 /** Longer than any run. */
 const FOR_EVER_MS = 86_400_000;
 const PACKET_BYTES_MAX = 1_400;
+/** Shorter than an election timeout, so that a cluster that only waits keeps its leader. */
+const RELOAD_MS = 500;
 
 type LinkTest = (from: MemberId, to: MemberId) => boolean;
 
@@ -61,6 +63,10 @@ export function endsOf({ id }: SimNode, cluster: DistantCluster, isDialled: bool
   return [...cluster.network.ends].filter(({ from, to, dialler }) =>
     touching(id)(from, to) && (dialler === id) === isDialled
   );
+}
+
+function resetAll(node: SimNode, cluster: DistantCluster): void {
+  for (const end of [...endsOf(node, cluster, true), ...endsOf(node, cluster, false)]) end.reset();
 }
 
 function slowDisk({ disk: { memory } }: SimNode, cluster: DistantCluster, syncMs = 2_000): void {
@@ -117,6 +123,16 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "dialled dead": (node, cluster) => {
     for (const end of endsOf(node, cluster, true)) end.isDead = true;
+  },
+  "proxy reloads": (node, cluster) => {
+    const { network, world } = cluster;
+    const endMs = world.nowMs + RELOAD_MS;
+    network.failsDial = (from, to) => touching(node.id)(from, to) && world.nowMs < endMs;
+    resetAll(node, cluster);
+  },
+  "name lookup fails": (node, cluster) => {
+    cluster.network.failsDial = (_, to) => to === node.id;
+    resetAll(node, cluster);
   },
 };
 

@@ -47,6 +47,8 @@ export class GridNetwork implements WireNetwork {
   linkOf: (from: MemberId, to: MemberId) => GridLink = () => LOCAL;
   /** Whether a link never delivers a message of this size. It then blocks its connection. */
   drops: (from: MemberId, to: MemberId, byteLength: number) => boolean = () => false;
+  /** Whether a dial fails before it reaches the other member, as at a proxy or a name server. */
+  failsDial: (from: MemberId, to: MemberId) => boolean = () => false;
   /** The ends of all open connections. */
   readonly ends = new Set<GridEnd>();
   /** The bytes that all members have sent. */
@@ -72,6 +74,7 @@ export class GridNetwork implements WireNetwork {
     this.#wires.plugIn(shaped);
     return (to) => {
       if (this.#sharing === "one socket" && to < process.id) throw new TypeError("No route");
+      if (this.failsDial(process.id, to)) return failedDial(process);
       return this.#shape(this.#wires.dial(shaped, to), process, to, process.id);
     };
   }
@@ -140,6 +143,16 @@ export class GridNetwork implements WireNetwork {
   isBulky = (): boolean => false;
   isUnreliable = (): boolean => false;
   deliveriesOf = (): [] => [];
+}
+
+/** A dial that fails like a standard WebSocket's, without a reason. */
+function failedDial({ clock }: WiredProcess): Channel {
+  return {
+    bufferedBytes: 0,
+    start: (handler) => void clock.after(LOCAL.roundTripMs, () => handler.onClose(BROKEN, "")),
+    send() {},
+    close() {},
+  };
 }
 
 /** Moves the first message of the connection that has waited longest to the front. */
