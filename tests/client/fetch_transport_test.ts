@@ -269,6 +269,23 @@ Deno.test("FetchTransport logs in again at once after a rejected token, and then
   assertEquals((await get).code, "CANCELLED");
 });
 
+for (const [server, index] of Object.entries({ slow: 0, frozen: 1 })) {
+  Deno.test(`FetchTransport with one URL logs in although the member is ${server}`, async () => {
+    const login = { user: "ann", password: "secret", attemptTimeoutMs: 3_000 };
+    const { client, requests, pass } = fixture(["http://a"], login);
+    const get = client.get("k");
+    await pass(4_000);
+    assertEquals(requests.length, 2);
+    requests[index].respond(Response.json({ header: {}, token: "accepted" }));
+    await turn();
+    assertEquals(requests[1 - index].request.signal.aborted, true);
+    assertEquals(requests[2].request.headers.get("authorization"), "accepted");
+    requests[2].respond(Response.json({ header: {} }));
+    assertEquals(await get, null);
+    await client.close();
+  });
+}
+
 Deno.test("FetchTransport reports a write in flight as unknown when the client or a relay closes", async () => {
   const { client, requests } = fixture(["http://a"]);
   const write = () => assertRejects(() => client.put("k", "v"), OutcomeUnknownError);

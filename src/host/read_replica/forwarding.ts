@@ -41,12 +41,13 @@ export async function forwardCall(
     return await transport.call(rpc, request, (response) => response, options);
   } catch (error) {
     const hasTimedOut = error instanceof KvorumError && error.code === "DEADLINE_EXCEEDED";
-    // The deadline was the replica's own, so the client may have time to ask again.
-    if (hasTimedOut && context.deadlineMs === undefined && isRepeatable) {
-      throw new RpcError(GrpcCode.UNAVAILABLE, error.message, { cause: error });
-    }
     if (hasTimedOut && error instanceof OutcomeUnknownError) {
       throw writeTimeoutError(error, context);
+    }
+    // The deadline was the replica's own, so the client may have time to retry.
+    const isOwnDeadline = context.deadlineMs === undefined && ownMs === DEADLINE_MS;
+    if (hasTimedOut && isOwnDeadline) {
+      throw new RpcError(GrpcCode.UNAVAILABLE, error.message, { cause: error });
     }
     if (!signal?.aborted) throw toForwardedError(error);
     // "timed out" tells the client that a write's outcome is unknown.

@@ -66,6 +66,26 @@ Deno.test("A write through a lagging replica ends with its deadline or its signa
   assertEquals((await it.run(patient.then(() => client.get("patient", LOCAL)))).text(), "value");
 });
 
+Deno.test("A write through a replica outlasts a long outage, and is applied once", async () => {
+  await using it = await setUp();
+  const { rig } = it;
+  const replica = await it.open(LINKS.regions);
+  const client = connect(() => replica.dial(), { clock: rig.routeOver(LINKS.regions).clock });
+  rig.isCut = () => true;
+  await rig.pass(20_000);
+  const patient = client.put("patient", "", { deadlineMs: 60_000 });
+  const [outcome, hasty] = [track(patient), track(client.put("hasty", "", { deadlineMs: 15_000 }))];
+  await rig.pass(25_000);
+  assertEquals({ patient: outcome.state, hasty: hasty.state }, {
+    patient: "pending",
+    hasty: "rejected",
+  });
+  rig.isCut = () => false;
+  await it.run(patient);
+  assertEquals((await it.run(client.get("patient"))).version, 1);
+  await it.run(client.close());
+});
+
 /** Opens a replica on a phone's link, which gets the new value of `flag` only after 40 s. */
 async function behindBacklog(it, options) {
   await it.run(it.writer.put("flag", "old"));
