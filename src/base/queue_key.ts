@@ -28,8 +28,8 @@ export function isQueueKey(key: string, lease: bigint): boolean {
 }
 
 /**
- * Whether a key with this lease keeps other clients out: it is a queue entry, or a worker's claim of
- * a job. No wall clock may end such a key's lease.
+ * Whether a key with this lease keeps other clients out: it is a queue entry, or a worker's claim
+ * of a job. No wall clock may end such a key's lease.
  */
 export function isExclusiveKey(key: string, lease: bigint): boolean {
   return isQueueKey(key, lease) || lease !== 0n && JOB_CLAIM.test(key) && key.includes("__");

@@ -1,23 +1,53 @@
 /** Converts values to JSON without losing their contents. */
 
+/** The values that JSON reads back as they are. */
+type Unchanged = string | number | boolean | null | undefined | readonly Unchanged[] | {
+  readonly [name: string]: Unchanged;
+};
+
+/**
+ * The type that a value of type `T` has after it was stored as JSON. A `Date` becomes a string, and
+ * any other object with `toJSON` becomes the result of that method.
+ */
+export type Jsonified<T> = T extends Unchanged ? T
+  : T extends { toJSON(): infer Json } ? Json
+  : T extends object ? { [Name in keyof T]: Jsonified<T[Name]> }
+  : T;
+
+/** What JSON writes for an emptied object, a lost number, a typed array and a `Buffer`. */
+const SUSPECT = /\{(?:\}|"0":|"type":"Buffer")|null/;
+
 /**
  * Like `JSON.stringify`.
- * @throws {TypeError} if JSON has no form for the value, or would store a part of it as `{}`
+ * @throws {TypeError} if JSON has no form for the value, or would change a part of it: bytes, a
+ * number that is not finite, an invalid date, or an object that becomes `{}`
  */
 export function toJson(value: unknown): string {
   const json = JSON.stringify(value);
   if (json === undefined) throw new TypeError(`Cannot store ${typeof value} as JSON`);
-  if (json.includes("{}")) rejectEmptied(value);
+  if (SUSPECT.test(json)) rejectChanged(value);
   return json;
 }
 
-/** Finds a built-in object whose contents are not in its fields. The value has no cycle. */
-function rejectEmptied(given: unknown): void {
-  if (typeof given !== "object" || given === null) return;
-  const value = "toJSON" in given && typeof given.toJSON === "function" ? given.toJSON("") : given;
-  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return;
+/** The value has no cycle. */
+function rejectChanged(given: unknown): void {
+  const { toJSON } = Object(given);
+  const value = typeof toJSON === "function" ? toJSON.call(given, "") : given;
+  if (typeof value === "number" && !Number.isFinite(value)) {
+    throw new TypeError(`Cannot store ${value}, which JSON writes as null: pass null or a text`);
+  }
+  if (given instanceof Date && value === null) {
+    throw new TypeError("Cannot store an invalid date, which JSON writes as null: pass null");
+  }
+  if (typeof value !== "object" || value === null) return;
+  if (ArrayBuffer.isView(value) || ArrayBuffer.isView(given)) {
+    throw new TypeError(
+      "Cannot store bytes as JSON, which reads them back as an object: encode them as text, " +
+        "as with base64, or use another codec",
+    );
+  }
   const fields = Object.values(value);
-  for (const field of fields) rejectEmptied(field);
+  for (const field of fields) rejectChanged(field);
   const isBuiltIn = Symbol.toStringTag in value || value instanceof Error ||
     value instanceof RegExp;
   if (!isBuiltIn || fields.length > 0) return;

@@ -51,6 +51,8 @@ export function checkOptions<O extends object>(
       throw new TypeError(`Invalid options: expected { ${namesOf(kinds)} }, got ${type}`);
     }
   }
+  // As for `fetch`, a null signal is none.
+  if (fields.signal === null && "signal" in kinds) fields = { ...fields, signal: undefined };
   for (const name in fields) {
     const value = fields[name];
     if (value === undefined) continue;

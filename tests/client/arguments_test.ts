@@ -274,7 +274,8 @@ Deno.test("KvorumClient names the invalid argument", async () => {
   await using client: Any = connect(() => server.connect());
   const rows: readonly (readonly [invoke: () => Promise<unknown>, named: RegExp])[] = [
     [() => client.range("a", { limit: NaN }), /^TypeError: Invalid limit: .*, got NaN/],
-    [() => client.range("a", { limit: Infinity }), /^TypeError: Invalid limit: .*, got Infinity/],
+    [() => client.get("a", { revision: -1 }), /^TypeError: Invalid revision: .*, got -1/],
+    [() => client.range("a", { revision: -1 }), /^TypeError: Invalid revision: .*, got -1/],
     [() => client.get("a", { revision: NaN }), /^TypeError: Invalid revision:/],
     [() => client.get("a", { revision: 1n }), /^TypeError: Invalid revision:/],
     [() => client.get(undefined), /^TypeError: Invalid key: .*, got undefined/],

@@ -132,3 +132,22 @@ Deno.test("a range that falls back to pages keeps an inherited signal for each",
     }
     assertEquals(outcomes, ["given up", "given up", "given up"]);
   }));
+
+Deno.test("every call takes a null signal for none, as fetch does", async () => {
+  const runWith = (signal) =>
+    withRig("WebSocket", async ({ open, sleep }) => {
+      const client = await open();
+      const session = await K.Session.open(client);
+      const leadership = await K.Leadership.campaign(session, "held", "");
+      const parts = { client, session, leadership, queue: new K.Queue(client, "q") };
+      const calls = callsOf(parts, (fields) => ({ ...fields, signal }));
+      const typeErrors = [];
+      for (const [name, call] of Object.entries(calls)) {
+        call().catch((error) => error instanceof TypeError && typeErrors.push(`${name}: ${error}`));
+      }
+      await sleep(500);
+      assertEquals(typeErrors, []);
+    });
+  await runWith(undefined);
+  await runWith(null);
+});

@@ -9,6 +9,7 @@ import {
   type KvorumClient,
   KvorumError,
   leasing,
+  namespaced,
   op,
   OutcomeUnknownError,
   transact,
@@ -20,6 +21,7 @@ import { PLATFORM_CLOCK } from "../../src/platform/clock.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { TurningClock } from "../support/manual_clock.ts";
 import { until } from "../support/until.ts";
+import { everyTransport } from "./every_transport.ts";
 import { turn } from "./recipes/fixture.ts";
 
 const PREFIX = "leasing/";
@@ -697,4 +699,58 @@ Deno.test("leasing() revokes a key that is cached between two attempts of a rang
     };
     await writer.delete({ from: "m" });
     assertEquals(await owner.get("x"), null);
+  }));
+
+for (const [how, connectTo] of Object.entries(everyTransport)) {
+  Deno.test(`leasing() notices plain writes of its keys, ${how}`, async () => {
+    await using connection = await connectTo(new LocalMember());
+    const { client } = connection;
+    await using cached = leasing(namespaced(client, "app/"), PREFIX);
+    const texts = () => Promise.all(["a", "b"].map(async (key) => (await cached.get(key))?.text()));
+    await cached.put("a", "1");
+    assertEquals([(await cached.get("a"))?.text(), await cached.get("b")], ["1", null]);
+    await client.txn().do(op.delete("app/a"), op.put("app/b", "2")).commit();
+    await until(async () => `${await texts()}` === ",2");
+    await client.put("app/a", "3");
+    await until(async () => `${await texts()}` === "3,2");
+  });
+}
+
+Deno.test("leasing() caches no read that a plain write has overtaken", () =>
+  withFixture(async ({ plain }) => {
+    await using cache = leasing(plain, PREFIX);
+    await cache.get("k");
+    await cache.put("k", "old");
+    const restore = intercept(plain, async (method, _request, send) => {
+      const response = await send();
+      if (method !== KV.Range) return response;
+      restore();
+      await using watch = plain.watch("k");
+      await watch.opened();
+      await plain.put("k", "new");
+      await watch[Symbol.asyncIterator]().next();
+      await turn();
+      return response;
+    });
+    assertEquals((await cache.get("k"))?.text(), "old");
+    assertEquals((await cache.get("k"))?.text(), "new");
+  }));
+
+Deno.test("leasing() notices a plain write that it missed while its watches were down", () =>
+  withFixture(async ({ plain }) => {
+    for (const code of ["UNAVAILABLE", "PERMISSION_DENIED"]) {
+      await using cache = leasing(plain, PREFIX);
+      const { transport } = plain;
+      const open = transport.open.bind(transport);
+      const failed = Promise.withResolvers();
+      transport.open = (method, request) => {
+        if (!request.createRequest.watchId) return open(method, request);
+        transport.open = open;
+        return { next: () => failed.promise, send() {}, cancel() {} };
+      };
+      await cache.get("k");
+      await plain.put("k", code);
+      failed.reject(new KvorumError(code, "injected", { retryable: code === "UNAVAILABLE" }));
+      await until(async () => (await cache.get("k"))?.text() === code);
+    }
   }));

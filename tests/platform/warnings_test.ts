@@ -1,6 +1,6 @@
 // deno-lint-ignore-file no-console -- the tests capture what is logged
 import { assertEquals, assertMatch } from "@std/assert";
-import { liveList, setWarningHandler } from "../../mod.ts";
+import { liveConfiguration, setWarningHandler } from "../../mod.ts";
 import { logFailure } from "../../src/backend/serverless/options.ts";
 import { InProcessMember } from "../../src/host/embedded/mod.ts";
 import { warnOnce } from "../../src/platform/warnings.ts";
@@ -76,9 +76,10 @@ for (const [how, fail] of Object.entries(FAILURES)) {
     withClient(async ({ client }) => {
       await client.put("a", "1");
       using handler = handling(fail);
-      await client.put("b", "no JSON");
-      await using list = await liveList(client, { all: true });
-      assertEquals(list.value.length, 1);
+      await using settings = await liveConfiguration(client, "", { a: 0, b: 0 });
+      await client.put("a", "no JSON");
+      await client.put("b", "2");
+      assertEquals(await settings.until(({ b }) => b === 2), { a: 1, b: 2 });
       const { handled, warned, errors } = handler.seen;
       assertEquals(warned, [`kvorum: ${handled}`]);
       assertEquals(errors, ["kvorum: The warning handler failed: Error: no log"]);

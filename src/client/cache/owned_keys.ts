@@ -14,6 +14,7 @@ import { withWaitLimits } from "../recipes/wait.ts";
 import { compare, op } from "../kv/txn.ts";
 import type { Watch, WatchEvent } from "../watch/watch.ts";
 import type { KeyValue } from "../../proto/kv.ts";
+import { KeyWatches } from "./key_watches.ts";
 
 /**
  * The value that a writer puts in an owner key to request its release. Ref: etcd
@@ -57,6 +58,7 @@ export class OwnedKeys {
   readonly #keys = new Map<string, OwnedKey>();
   /** Background tasks. None rejects. */
   readonly #tasks = new Set<Promise<void>>();
+  readonly #watches: KeyWatches;
   #session: Session | null = null;
   #isOpening = false;
   #retryAtMs = -Infinity;
@@ -66,6 +68,10 @@ export class OwnedKeys {
     this.#client = client;
     this.#prefix = prefix;
     this.#options = options;
+    this.#watches = new KeyWatches(client, {
+      onWrite: (name, revision) => this.#keys.get(name)?.written(revision),
+      onLost: (name) => this.#releaseForAWhile(name),
+    });
   }
 
   /** The live session, or null if there is none. */
@@ -125,6 +131,11 @@ export class OwnedKeys {
     }
   }
 
+  /** Starts to watch a key that was acquired at a revision, for writes that bypass its owner. */
+  watch(name: string, revision: number): void {
+    this.#watches.add(name, revision);
+  }
+
   /** Whether a key below the prefix is a session's marker, which stands for no cached key. */
   isMarker(kv: { readonly key: Uint8Array; readonly lease: bigint }): boolean {
     return equalBytes(kv.key, this.ownerKeyOf(latin1Bytes(markerOf(kv))));
@@ -132,7 +143,7 @@ export class OwnedKeys {
 
   /** Drops a key from the cache, then deletes its owner key. */
   release(name: string, since: number = this.#keys.get(name)?.since ?? 0): Promise<void> {
-    this.#keys.delete(name);
+    this.#forget(name);
     const session = this.#session;
     if (session === null || since === 0) return Promise.resolve();
     if (name === markerOf(session)) {
@@ -196,7 +207,22 @@ export class OwnedKeys {
 
   #clear(): void {
     this.#keys.clear();
+    this.#watches.clear();
     this.#session = null;
+  }
+
+  #forget(name: string): void {
+    this.#keys.delete(name);
+    this.#watches.delete(name);
+  }
+
+  /**
+   * Why the pause: the next read would otherwise acquire the key again before a writer sees its
+   * release. Ref: etcd client/v3/leasing/cache.go.
+   */
+  #releaseForAWhile(name: string, since?: number): void {
+    this.release(name, since);
+    this.getOrAdd(name).denied(this.#client.clock.nowMs());
   }
 
   #run(task: Promise<void>): Promise<void> {
@@ -213,6 +239,7 @@ export class OwnedKeys {
     } catch {
       // The session was lost or events were missed, so the owned keys are no longer known.
     }
+    if (this.#session === session) this.#clear();
     await endSession(session);
   }
 
@@ -222,14 +249,11 @@ export class OwnedKeys {
     if (owned !== undefined) {
       owned.changedAt = revision;
       if (type === "delete" && owned.since > 0 && revision > owned.since) {
-        this.#keys.delete(name);
+        this.#forget(name);
       }
     }
     if (type !== "put" || kv.lease !== session.lease || kv.text() !== REVOKE) return;
-    this.release(name, kv.createRevision);
-    // Why: otherwise the next read would acquire the key again before the writer sees its release.
-    // Ref: etcd client/v3/leasing/cache.go.
-    this.getOrAdd(name).denied(this.#client.clock.nowMs());
+    this.#releaseForAWhile(name, kv.createRevision);
   }
 
   /** Deletes an owner key, retrying for as long as the session is live. */
@@ -278,6 +302,8 @@ export class OwnedKey {
   #writes = 0;
   /** Incremented by each write, so that a read that began before it is not cached. */
   #generation = 0;
+  /** The last revision at which the watch has reported a write of the key. */
+  #writtenAt = 0;
   #deniedAtMs = -Infinity;
   #isAcquiring = false;
 
@@ -319,7 +345,13 @@ export class OwnedKey {
     this.kv = undefined;
   }
 
-  /** Records the end of that write. */
+  /** Invalidates the cached value if it is older than a write that the key's watch reports. */
+  written(revision: number): void {
+    this.#writtenAt = revision;
+    if (revision > this.revision) this.kv = undefined;
+  }
+
+  /** Records the end of a write of this client. */
   endWrite(): void {
     this.#writes--;
   }
@@ -332,6 +364,7 @@ export class OwnedKey {
     const generation = this.#generation;
     return (kv, revision) => {
       if (this.since === 0 || this.#writes > 0 || this.#generation !== generation) return;
+      if (revision < this.#writtenAt) return;
       this.kv = kv;
       this.revision = revision;
     };

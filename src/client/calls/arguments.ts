@@ -72,7 +72,7 @@ function expectedType({ kind, schema }: Field, value: unknown): string {
 
 /** The timeout and cancellation options that every call accepts. */
 export interface Wait {
-  readonly signal?: AbortSignal | undefined;
+  readonly signal?: AbortSignal | null | undefined;
   readonly deadlineMs?: number | undefined;
 }
 
@@ -82,7 +82,7 @@ export interface Wait {
  */
 export function checkWait({ signal, deadlineMs = 0 }: Wait): void {
   checkDeadline(deadlineMs);
-  if (signal !== undefined && typeof signal?.addEventListener !== "function") {
+  if (signal !== undefined && signal !== null && typeof signal.addEventListener !== "function") {
     throw invalidArgument("signal", signal, "an AbortSignal");
   }
 }
@@ -165,14 +165,39 @@ export function atLeast(min: number, value: number, argument: string): number {
   throw invalidArgument(argument, value, `a number of at least ${min}`);
 }
 
+const YEAR_MS = 365 * 86_400_000;
+
+/**
+ * Rejects a duration that is within a year of the present Unix time.
+ * @throws {TypeError} because such a duration would last for decades
+ */
+export function checkNotTimestamp(
+  durationMs: number,
+  nowMs: number,
+  argument: string,
+  advice: string,
+): void {
+  // A simulated clock may start at 1970, when every short duration is near the present.
+  if (durationMs < TIMESTAMPS.minMs || Math.abs(durationMs - nowMs) > YEAR_MS) return;
+  throw new TypeError(`Invalid ${argument}: expected a duration, got a Unix time; ${advice}`);
+}
+
 /**
  * Rounds a TTL up to whole seconds. It may be a numeric string, such as an environment variable.
- * @throws {TypeError} unless it is positive. Other stores read 0 and -1 as "no expiry".
+ * @throws {TypeError} if it is a Unix time, or is not positive. Other stores read 0 and -1 as "no
+ * expiry".
  */
 export function roundedTtl(ttlSeconds: number): number {
   const seconds = typeof ttlSeconds === "boolean" ? 0 : Math.ceil(ttlSeconds);
-  if (Number.isSafeInteger(seconds) && seconds > 0) return seconds;
-  throw invalidArgument("ttlSeconds", ttlSeconds, "a positive number below 2^53");
+  if (!Number.isSafeInteger(seconds) || seconds <= 0) {
+    throw invalidArgument("ttlSeconds", ttlSeconds, "a positive number below 2^53");
+  }
+  // deno-lint-ignore kvorum/simulated -- an operation has no clock, and only a refusal depends on it
+  const nowMs = Date.now();
+  checkNotTimestamp(1_000 * seconds, nowMs, "ttlSeconds", "subtract the present time");
+  // The time is often in milliseconds, as from `Date.now()`.
+  checkNotTimestamp(seconds, nowMs, "ttlSeconds", "subtract the present time, and divide by 1,000");
+  return seconds;
 }
 
 /**

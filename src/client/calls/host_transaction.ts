@@ -17,11 +17,12 @@ export interface MayBeInTransaction {
  * Returns the options for all requests of an operation that begins now.
  * Safety: inside a host's transaction they abort at its end, so that no write outlives a rollback.
  */
-export function boundWait<O extends { readonly signal?: AbortSignal | undefined }>(
+export function boundWait<O extends { readonly signal?: AbortSignal | null | undefined }>(
   { host }: MayBeInTransaction,
   options: O,
-): O {
+): O & { readonly signal?: AbortSignal | undefined } {
   const ended = host.transaction?.()?.ended;
-  if (ended === undefined) return options;
+  if (options.signal === null) return { ...options, signal: ended };
+  if (ended === undefined) return options as O & { readonly signal?: AbortSignal };
   return { ...options, signal: options.signal ? AbortSignal.any([options.signal, ended]) : ended };
 }

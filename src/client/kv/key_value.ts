@@ -2,6 +2,8 @@ import { equalBytes } from "../../base/bytes.ts";
 import { decodeUtf8, encodeUtf8 } from "../../base/utf8.ts";
 import type { KeyValue as WireKeyValue } from "../../proto/kv.ts";
 import { toText } from "../data.ts";
+import type { Jsonified } from "../json.ts";
+import { withText } from "./text_bytes.ts";
 
 /** The method that `console.log` calls in Deno, Node and Bun. */
 const INSPECT: unique symbol = Symbol.for("nodejs.util.inspect.custom") as never;
@@ -26,7 +28,7 @@ const INSPECT: unique symbol = Symbol.for("nodejs.util.inspect.custom") as never
 export class KeyValue {
   /**
    * For the key as a string, use {@linkcode KeyValue.name}. This holds the key's bytes, and like
-   * `value` is a view of a shared buffer.
+   * `value` is a view of a shared buffer. Both convert to their text, as in a template string.
    */
   readonly key: Uint8Array;
   /**
@@ -48,8 +50,8 @@ export class KeyValue {
    * @internal
    */
   constructor(kv: WireKeyValue) {
-    this.key = kv.key;
-    this.value = kv.value;
+    this.key = withText(kv.key);
+    this.value = withText(kv.value);
     this.createRevision = kv.createRevision;
     this.modRevision = kv.modRevision;
     this.version = kv.version;
@@ -87,11 +89,11 @@ export class KeyValue {
   }
 
   /**
-   * Parses the value as JSON. The type `T` is not checked.
+   * Parses the value as JSON. The type `T` is not checked, and a `Date` in it becomes a string.
    * @throws {SyntaxError} if the value is not valid JSON
    */
-  json<T = unknown>(): T {
-    return JSON.parse(this.text()) as T;
+  json<T = unknown>(): Jsonified<T> {
+    return JSON.parse(this.text());
   }
 }
 

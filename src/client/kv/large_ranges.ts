@@ -104,7 +104,8 @@ export async function wholeRange(
   keep: (kv: KeyValue) => boolean = () => true,
 ): Promise<RangeResult> {
   let page = await client.range(range, options).catch((error) => {
-    if (!isTooMuchData(error) || options.limit || !isInKeyOrder(options)) throw error;
+    const isLimited = !!options.limit && options.limit < Infinity;
+    if (!isTooMuchData(error) || isLimited || !isInKeyOrder(options)) throw error;
     return client.range(range, { ...options, ...waitOf(options), limit: PAGE_SIZE });
   });
   const { revision, count } = page;

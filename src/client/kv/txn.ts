@@ -44,7 +44,6 @@ import {
   toPutResult,
   toRangeResult,
 } from "./results.ts";
-import { TxnStep } from "./txn_steps.ts";
 import { checkOptions } from "../../platform/options.ts";
 
 /** A comparison operator. */
@@ -266,9 +265,9 @@ export type CommitTxn<O> = <R>(
 
 /**
  * A transaction builder. If all conditions hold, the `do` operations run atomically; if not, the
- * `otherwise` operations do. Builders are immutable: each step returns a new one. So that no
- * step is lost, a builder throws a `TypeError` while one that extends it has led to no commit.
- * After that commit, the base can be reused.
+ * `otherwise` operations do. Each step returns a new builder. So that no step is lost, a
+ * builder that has been extended throws a `TypeError` at its next step or commit. The last builder
+ * can be committed repeatedly. To share the first steps, make them a function.
  *
  * @example Compare and swap
  * ```ts
@@ -294,10 +293,10 @@ export class Txn<
   F extends readonly Operation<unknown>[] = readonly [],
 > {
   readonly #commit: CommitTxn<O>;
-  readonly #step: TxnStep;
   readonly #comparisons: readonly Comparison[];
   readonly #success: S;
   readonly #failure: F;
+  #isExtended = false;
 
   /**
    * Programs call `client.txn()` instead.
@@ -308,10 +307,8 @@ export class Txn<
     comparisons: readonly Comparison[],
     success: S,
     failure: F,
-    step: TxnStep = new TxnStep(),
   ) {
     this.#commit = commit;
-    this.#step = step;
     this.#comparisons = comparisons;
     this.#success = success;
     this.#failure = failure;
@@ -320,7 +317,7 @@ export class Txn<
   /** Adds conditions, which must all hold. */
   when(...comparisons: readonly Comparison[]): Txn<O, S, F> {
     const all = [...this.#comparisons, ...comparisons];
-    return new Txn(this.#commit, all, this.#success, this.#failure, this.#step.next());
+    return this.#extend(all, this.#success, this.#failure);
   }
 
   /** Adds operations to run if all conditions hold. */
@@ -328,7 +325,7 @@ export class Txn<
     ...operations: T
   ): Txn<O, readonly [...S, ...T], F> {
     const all = [...this.#success, ...operations] as const;
-    return new Txn(this.#commit, this.#comparisons, all, this.#failure, this.#step.next());
+    return this.#extend(this.#comparisons, all, this.#failure);
   }
 
   /** Adds operations to run if any condition fails. */
@@ -336,7 +333,7 @@ export class Txn<
     ...operations: T
   ): Txn<O, S, readonly [...F, ...T]> {
     const all = [...this.#failure, ...operations] as const;
-    return new Txn(this.#commit, this.#comparisons, this.#success, all, this.#step.next());
+    return this.#extend(this.#comparisons, this.#success, all);
   }
 
   /**
@@ -344,11 +341,19 @@ export class Txn<
    * @throws {KvorumError} if the request fails
    */
   commit(options?: O): Promise<TxnResult<S, F>> {
-    const toRequest = () => {
-      this.#step.commit();
-      return txnRequest(this.#comparisons, this.#success, this.#failure);
-    };
+    if (this.#isExtended) return Promise.reject(extendedError());
+    const toRequest = () => txnRequest(this.#comparisons, this.#success, this.#failure);
     return this.#commit(toRequest, (response) => this.#toResult(response), options);
+  }
+
+  #extend<S2 extends readonly Operation<unknown>[], F2 extends readonly Operation<unknown>[]>(
+    comparisons: readonly Comparison[],
+    success: S2,
+    failure: F2,
+  ): Txn<O, S2, F2> {
+    if (this.#isExtended) throw extendedError();
+    this.#isExtended = true;
+    return new Txn(this.#commit, comparisons, success, failure);
   }
 
   #toResult({ header, succeeded, responses }: TxnResponse): TxnResult<S, F> {
@@ -358,4 +363,11 @@ export class Txn<
     // The types follow from the two lists, which the compiler cannot see through `map`.
     return { succeeded, revision: header?.revision ?? 0, results } as unknown as TxnResult<S, F>;
   }
+}
+
+function extendedError(): TypeError {
+  return new TypeError(
+    "Each step returns a new builder, and this one has been extended: chain the steps, write " +
+      "txn = txn.do(…), or make a shared part a function, as in () => client.txn().when(…)",
+  );
 }

@@ -13,7 +13,7 @@ import { brand } from "../realms.ts";
 /** Limits on how long a recipe waits. */
 export interface RecipeOptions {
   /** Cancels the wait, which rejects with the signal's reason. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | null;
   /**
    * Timeout (ms) for the whole wait.
    *

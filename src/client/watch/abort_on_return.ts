@@ -8,7 +8,7 @@ import { linkSignals } from "../calls/signals.ts";
  * `return()`, and tells it that a value it has already taken has no consumer.
  */
 export function abortOnReturn<T>(
-  { signal }: { readonly signal?: AbortSignal | undefined },
+  { signal }: { readonly signal?: AbortSignal | null | undefined },
   generate: (signal: AbortSignal, returned: AbortSignal) => AsyncGenerator<T, void, undefined>,
 ): AsyncGenerator<T, void, undefined> {
   const returned = new AbortController();

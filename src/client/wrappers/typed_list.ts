@@ -8,7 +8,9 @@ import { TypedEntry, type TypedKeyValue } from "./typed_entry.ts";
 export type ValueType<T> = Pick<Codec<T>, "decode"> | StandardSchema<unknown, T>;
 
 /** Returns the decoder for a codec or schema. The default decodes JSON. */
-export function decoderOf<T>(type: ValueType<T> = jsonCodec<T>()): Pick<Codec<T>, "decode"> {
+export function decoderOf<T>(
+  type: ValueType<T> = jsonCodec() as Codec<T>,
+): Pick<Codec<T>, "decode"> {
   return codecOf(type as Codec<T, unknown> | StandardSchema<unknown, T>);
 }
 

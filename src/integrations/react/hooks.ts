@@ -4,6 +4,7 @@ import type {
   ConnectionState,
   Data,
   Held,
+  Jsonified,
   KeyRange,
   KvorumClient,
   PresenceOptions,
@@ -72,6 +73,17 @@ const writeNothing = () => Promise.resolve(false);
 export function useKey<T = unknown>(
   client: OptionalClient,
   key: Data | null,
+  type?: undefined,
+): LiveState<Jsonified<T> | null>;
+/** Like the first form of `useKey`, with a codec or a Standard Schema. */
+export function useKey<T = unknown>(
+  client: OptionalClient,
+  key: Data | null,
+  type?: ValueType<T>,
+): LiveState<T | null>;
+export function useKey<T = unknown>(
+  client: OptionalClient,
+  key: Data | null,
   type?: ValueType<T>,
 ): LiveState<T | null> {
   const store = useMemo(
@@ -102,6 +114,17 @@ export function useKey<T = unknown>(
 export function useList<T = unknown>(
   client: OptionalClient,
   range: KeyRange,
+  type?: undefined,
+): LiveState<readonly TypedKeyValue<Jsonified<T>>[]>;
+/** Like the first form of `useList`, with a codec or a Standard Schema. */
+export function useList<T = unknown>(
+  client: OptionalClient,
+  range: KeyRange,
+  type?: ValueType<T>,
+): LiveState<readonly TypedKeyValue<T>[]>;
+export function useList<T = unknown>(
+  client: OptionalClient,
+  range: KeyRange,
   type?: ValueType<T>,
 ): LiveState<readonly TypedKeyValue<T>[]> {
   const id = rangeId(range);
@@ -127,6 +150,20 @@ export function useList<T = unknown>(
  * }
  * ```
  */
+export function useWritableKey<T = unknown>(
+  client: OptionalClient,
+  key: Data | null,
+  type?: undefined,
+):
+  & KeyState<Jsonified<T>>
+  & KeyWrites<T | Jsonified<T>>
+  & KeyUpdates<Jsonified<T>, T | Jsonified<T>>;
+/** Like the first form of `useWritableKey`, with a codec or a Standard Schema. */
+export function useWritableKey<T = unknown>(
+  client: OptionalClient,
+  key: Data | null,
+  type?: ValueType<T>,
+): KeyState<T> & KeyWrites<T> & KeyUpdates<T>;
 export function useWritableKey<T = unknown>(
   client: OptionalClient,
   key: Data | null,
@@ -159,6 +196,20 @@ export function useWritableKey<T = unknown>(
  * }
  * ```
  */
+export function useWritableList<T = unknown>(
+  client: OptionalClient,
+  range: KeyRange,
+  type?: undefined,
+):
+  & ListState<Jsonified<T>>
+  & ListWrites<T | Jsonified<T>>
+  & ListUpdates<Jsonified<T>, T | Jsonified<T>>;
+/** Like the first form of `useWritableList`, with a codec or a Standard Schema. */
+export function useWritableList<T = unknown>(
+  client: OptionalClient,
+  range: KeyRange,
+  type?: ValueType<T>,
+): ListState<T> & ListWrites<T> & ListUpdates<T>;
 export function useWritableList<T = unknown>(
   client: OptionalClient,
   range: KeyRange,

@@ -83,5 +83,7 @@ export function presenceStore<T>(
 }
 
 function contentOf(participants: readonly ServiceEndpoint[]): string {
-  return toJson(participants.map(({ key, lease, metadata }) => [key, `${lease}`, metadata]));
+  return JSON.stringify(
+    participants.map(({ key, lease, metadata }) => [key, `${lease}`, metadata]),
+  );
 }

@@ -34,7 +34,9 @@ async function crashWorker(it: Deployment, enqueue): Promise<void> {
   await it.sleep(60_000);
 }
 
-/** Runs a worker in a new instance, which is killed after `lifeMs`. Returns the jobs that it ran. */
+/**
+ * Runs a worker in a new instance, which is killed after `lifeMs`. Returns the jobs that it ran.
+ */
 async function invoke(it: Deployment, lifeMs: number, workOptions, storeOptions = {}) {
   const { store: { client }, clock } = await it.open(storeOptions);
   const run: string[] = [];

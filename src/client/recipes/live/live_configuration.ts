@@ -25,8 +25,8 @@ interface Setting {
 /**
  * Returns a live view of settings, one key each: with the prefix `web/`, `{ port: 80 }` reads
  * `web/port`. Strings are stored as plain text and all other types as JSON. A boolean may have any
- * letter case, and a default of null or undefined accepts any JSON. A missing setting gets its
- * default. One that becomes invalid keeps its last valid value.
+ * letter case, and a default of null or undefined accepts any JSON, or else plain text. A missing
+ * setting gets its default. One that becomes invalid keeps its last valid value.
  *
  * @param prefix The common prefix of the keys, such as `web/`.
  * @throws {Error} if a setting is invalid at the first load, unless `onInvalid` is given
@@ -107,8 +107,8 @@ function settingOf(kv: KeyValue, fallback: unknown): unknown {
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
   }
-  const expected = kind === "null" ? "JSON" : `a JSON ${kind}`;
-  throw new Error(`The setting ${JSON.stringify(kv.name)} is not ${expected}`);
+  if (kind === "null") return text;
+  throw new Error(`The setting ${JSON.stringify(kv.name)} is not a JSON ${kind}`);
 }
 
 function rejectInvalid(error: unknown): never {

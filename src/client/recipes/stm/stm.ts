@@ -341,7 +341,12 @@ class StmAttempt implements TransactionalMemory {
    * @throws {TypeError} if a read is pending, since the writes that follow it would be lost
    */
   end(): void {
-    if (this.#pendingReads > 0) throw lateError();
+    if (this.#pendingReads > 0) {
+      throw new TypeError(
+        "The function of transact returned while one of its reads was pending: await that read, " +
+          "also if its result is no longer needed, and use for…of instead of forEach",
+      );
+    }
     this.#hasEnded = true;
   }
 

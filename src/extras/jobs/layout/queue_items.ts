@@ -1,7 +1,7 @@
 /** Which keys are the items of a queue, and in which order they are delivered. */
 import { concatBytes } from "../../../base/bytes.ts";
 import { checkString } from "../../../client/calls/arguments.ts";
-import type { KvorumClient } from "../../../client/client.ts";
+import type { KvorumClient, WaitOptions } from "../../../client/client.ts";
 import type { Data } from "../../../client/data.ts";
 import type { KeyValue } from "../../../client/kv/key_value.ts";
 import type { RangeResult } from "../../../client/kv/results.ts";
@@ -103,7 +103,7 @@ export class QueueItems {
     client: KvorumClient,
     page: RangeResult,
     keysOnly: boolean,
-    signal: AbortSignal | undefined,
+    signal: WaitOptions["signal"],
   ): Promise<Item[]> {
     const items = this.among(page.kvs);
     if (items.length === 0) return await this.#beyond(client, page, signal);
@@ -118,7 +118,11 @@ export class QueueItems {
   }
 
   /** The first items, without values, that follow a page which holds none. */
-  async #beyond(client: KvorumClient, page: RangeResult, signal?: AbortSignal): Promise<Item[]> {
+  async #beyond(
+    client: KvorumClient,
+    page: RangeResult,
+    signal: WaitOptions["signal"],
+  ): Promise<Item[]> {
     for (let limit = HEAD_SIZE; page.more; limit = Math.min(2 * limit, SEARCH_PAGE_SIZE)) {
       const range = { from: this.searchAfter(page.kvs[page.kvs.length - 1]), to: this.range.to };
       page = await client.range(range, { limit, keysOnly: true, signal });

@@ -2,7 +2,7 @@
  * Jobs that are written as a record and a value instead of an item, because an item cannot carry a
  * due time or a `jobId`, or because its key cannot be chosen without reading the queue.
  */
-import { atLeast, invalidArgument } from "../../../client/calls/arguments.ts";
+import { atLeast, checkNotTimestamp, invalidArgument } from "../../../client/calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client/client.ts";
 import { OutcomeUnknownError } from "../../../client/errors.ts";
 import type { KeyValue } from "../../../client/kv/key_value.ts";
@@ -91,7 +91,8 @@ export function dueMsOf({ clock }: KvorumClient, options: JobTiming): number | n
   const { delayMs = 0, runAt } = options;
   const nowMs = clock.wallMs();
   if (runAt === undefined) {
-    if (atLeast(0, delayMs, "delayMs") <= DELAY_MS_MAX) return delayMs > 0 ? nowMs + delayMs : null;
+    checkNotTimestamp(atLeast(0, delayMs, "delayMs"), nowMs, "delayMs", "pass a Date as runAt");
+    if (delayMs <= DELAY_MS_MAX) return delayMs > 0 ? nowMs + delayMs : null;
     throw invalidArgument("delayMs", delayMs, `at most ${DELAY_MS_MAX}`);
   }
   if (options.delayMs !== undefined) {

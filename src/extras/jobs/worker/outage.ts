@@ -12,7 +12,7 @@ const CHECK_MS = 5_000;
  */
 export async function reportingOutage(
   { clock, status }: KvorumClient,
-  signal: AbortSignal | undefined,
+  signal: AbortSignal | null | undefined,
   run: (onResponse: () => void) => Promise<void>,
 ): Promise<void> {
   let hasResponded = false;

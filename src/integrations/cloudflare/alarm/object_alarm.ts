@@ -24,7 +24,7 @@ const OVERDUE_MS = 5_000;
  */
 const ROUNDING_MS = 2;
 /**
- * A failed task waits for as long as it is already late, which doubles the delay without a counter.
+ * A failed task waits for the minimum plus its lateness, which doubles the delay without a counter.
  */
 const RETRY = { minMs: 10_000, maxMs: 600_000 };
 /** An invocation lasts this long at most. The platform allows 15 minutes. */
@@ -300,7 +300,7 @@ export class ObjectAlarm {
     // After hibernation, a schedule is due at its latest missed run, which hides how late it is.
     const isRetry = dueMs < lastAtMs + RETRY.maxMs;
     const sinceMs = isRetry ? Math.min(dueMs, lastSinceMs) : dueMs;
-    const delayMs = Math.min(Math.max(nowMs - sinceMs, RETRY.minMs), RETRY.maxMs);
+    const delayMs = Math.min(RETRY.minMs + Math.max(nowMs - sinceMs, 0), RETRY.maxMs);
     this.#retries.set(name, [nowMs + delayMs, sinceMs]);
     this.#saveRetries();
   }

@@ -5,7 +5,12 @@ import { KeyValue } from "../../../client/kv/key_value.ts";
 import type { ClaimedJob } from "../../../extras/jobs/worker/handler.ts";
 import { JobKeys } from "../../../extras/jobs/layout/keys.ts";
 import { readNextDue } from "../../../extras/jobs/worker/due.ts";
-import { checkWorkOptions, work, type WorkOptions } from "../../../extras/jobs/work.ts";
+import {
+  checkHandler,
+  checkWorkOptions,
+  work,
+  type WorkOptions,
+} from "../../../extras/jobs/work.ts";
 import { create } from "../../../proto/codec.ts";
 import { type Event, EventType } from "../../../proto/kv.ts";
 import { WatchCreateRequest } from "../../../proto/watch.ts";
@@ -39,6 +44,7 @@ export class QueueTask implements DeclaredTask {
     handler: (job: ClaimedJob) => void | Promise<void>,
   ) {
     checkWorkOptions(options);
+    checkHandler(handler);
     this.#keys = new JobKeys(queue, options.etcdItems);
     this.name = queueTaskName(queue);
     this.#queue = queue;

@@ -60,7 +60,7 @@ export function sendAfter<R>(
       user.throwIfAborted();
       options.signal?.throwIfAborted();
       prepare?.();
-      return await send({ ...options, ...wait });
+      return await send({ ...options, ...wait, signal: wait.signal ?? undefined });
     })());
   }
   const ready = Promise.race([earlier.then(() => client.host.fence()), sent.promise]);

@@ -143,7 +143,7 @@ function optionsOf(
 ): StoreOptions {
   const { signal, deadlineMs } = wait;
   const openTimeoutMs = deadlineMs && Math.ceil(deadlineMs);
-  return { database, featureLevel, lockClockErrorMs, signal, openTimeoutMs };
+  return { database, featureLevel, lockClockErrorMs, signal: signal ?? undefined, openTimeoutMs };
 }
 
 function explain(error: unknown): never {

@@ -5,8 +5,10 @@ import {
   liveConfiguration,
   liveList,
   Presence,
+  setWarningHandler,
   typed,
 } from "../../../../src/client/mod.ts";
+import { forgetWarnings } from "../../../../src/platform/warnings.ts";
 import { CommandKind } from "../../../../src/proto/command.ts";
 import { MemberError } from "../../../../src/backend/errors.ts";
 import { countBelow, testOnBoth, until, watched, withClient } from "../fixture.ts";
@@ -224,4 +226,59 @@ Deno.test("Presence outlasts the signal of its join, and rejoins when its key is
       await pass(3_000);
       assertEquals(ann.value.map(({ metadata }) => metadata), [data]);
     }
+  }));
+
+Deno.test("liveList() has no value while a key is invalid, and tells its subscribers", () =>
+  withClient(async ({ client }) => {
+    await client.put("bans/ann", "1");
+    await using list = await liveList(client, { prefix: "bans/" });
+    const seen = [];
+    list.subscribe(() => {
+      try {
+        seen.push(list.getSnapshot().length);
+      } catch (error) {
+        seen.push(error.key);
+      }
+    });
+    const waiting = assertRejects(() => list.until(({ length }) => length === 2), TypeError);
+    await client.put("bans/eve", "not JSON");
+    await waiting;
+    assertThrows(() => list.value, TypeError, "Cannot decode");
+    await assertRejects(() => liveList(client, { prefix: "bans/" }), TypeError, "Cannot decode");
+
+    await client.put("bans/bob", "2");
+    await client.put("bans/eve", "3");
+    await until(() => seen.length === 3);
+    assertEquals(seen, ["bans/eve", "bans/eve", 3]);
+    assertEquals(list.value.map(({ value }) => value), [1, 2, 3]);
+  }));
+
+Deno.test("liveList() warns of a listener that fails on an invalid key, and ends no process", () =>
+  withClient(async ({ client }) => {
+    await using list = await liveList(client, { all: true });
+    const [warnings, lengths, stop] = [[], [], new AbortController()];
+    setWarningHandler((warning) => warnings.push(warning));
+    try {
+      const { signal } = stop;
+      list.addEventListener("change", () => lengths.push(list.value.length), { signal });
+      list.addEventListener("change", async () => void await list.value);
+      await client.put("k", "not JSON");
+      await client.delete("k");
+      await until(() => lengths.length === 1);
+      stop.abort();
+      await client.put("k", "1");
+      await list.until(({ length }) => length === 1);
+      assertEquals([lengths, warnings.length], [[0], 1]);
+    } finally {
+      setWarningHandler(null);
+      forgetWarnings();
+    }
+  }));
+
+Deno.test("liveConfiguration() gives plain text or JSON to a setting whose default is null", () =>
+  withClient(async ({ client }) => {
+    await client.put("web/proxy", "http://proxy");
+    await client.put("web/limit", "5");
+    await using web = await liveConfiguration(client, "web/", { proxy: null, limit: null });
+    assertEquals(web.value, { proxy: "http://proxy", limit: 5 });
   }));

@@ -70,7 +70,7 @@ Deno.test("ObjectAlarm retries a blocked task with growing delays", async () => 
     await ring();
     seconds.push((platform.atMs - 1_000) / 1_000);
   }
-  assertEquals(seconds, [10, 20, 40, 80, 160, 320, 640, 1_240, 1_840]);
+  assertEquals(seconds, [10, 30, 70, 150, 310, 630, 1_230, 1_830, 2_430]);
 });
 
 Deno.test("ObjectAlarm keeps backing off across hibernation, until the task has succeeded", async () => {
@@ -96,7 +96,7 @@ Deno.test("ObjectAlarm keeps backing off across hibernation, until the task has 
     delays.push(startMs + platform.atMs - clock.wallMs());
     clock.advance(delays.at(-1));
   }
-  assertEquals(delays, [10_000, 10_000, 20_000, 40_000, 80_000, 5_000, 10_000]);
+  assertEquals(delays, [10_000, 20_000, 40_000, 80_000, 160_000, 5_000, 10_000]);
 });
 
 Deno.test("ObjectAlarm continues a backlog in the next invocation", async () => {
