@@ -2,6 +2,8 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import fs from "node:fs";
 import { connect } from "../../src/client/mod.ts";
+import { MEMORY_LIMIT_VARIABLE } from "../../src/server/runtime/control_group.ts";
+import { FAKE_KEYS, FakeS3, s3Error } from "../extras/bucket/fake_s3.ts";
 import { BUCKET, Seaweedfs } from "../extras/bucket/seaweedfs.ts";
 import { NO_AWS } from "../support/no_aws.ts";
 import { lacks } from "../support/programs.ts";
@@ -12,6 +14,8 @@ import { until } from "../support/until.ts";
 import { type Machine, machines, runOn, shellBlock } from "./documented_commands.ts";
 import { savedBackups } from "./saved_backups.ts";
 
+/** Keys of 512 KiB that fill most of what a server may hold in that much memory. */
+const [KEY_COUNT, LIMIT_BYTES] = [80, 384 * 2 ** 20];
 const PAGE = "operate/backup.md";
 const SERVE = `${shellBlock(PAGE, "Automatic backups").trim()} --backup-interval 1s`;
 
@@ -109,5 +113,47 @@ for (const store of ["--backend sqlite:app.db", "--backend sqlite:app.db --backe
       await machine.run("kvorum snapshot status new/backups"),
       /-r2-h\w{8}-auto\.snapshot .*\nrevision +2\n/,
     );
+  });
+}
+
+for (const store of ["--data-dir data", "--backend sqlite:app.db", "--backend file:app.kv"]) {
+  Deno.test(`kvorum serve ${store} finishes a slow backup although its store discards the data`, async () => {
+    await using s3 = new FakeS3();
+    await using all = machines(1);
+    const [machine] = all;
+    const [uploading, resumed] = [Promise.withResolvers(), Promise.withResolvers()];
+    let isDown = true;
+    s3.intercept = async ({ query }) => {
+      if (isDown) return s3Error(403, "AccessDenied");
+      if (!query.has("partNumber")) return;
+      uploading.resolve();
+      await resumed.promise;
+    };
+    Object.assign(machine.env, NO_AWS, {
+      AWS_ENDPOINT_URL_S3: s3.endpoint,
+      AWS_ACCESS_KEY_ID: FAKE_KEYS.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: FAKE_KEYS.secretAccessKey,
+      [MEMORY_LIMIT_VARIABLE]: `${LIMIT_BYTES}`,
+    });
+    const peers = store.includes("backend") ? "" : "--listen-peer-urls http://$HOST:2380";
+    const flags = `${peers} --backup s3://ci/prod --backup-interval 1s`;
+    await runOn(all, `kvorum serve ${store} --listen-client-urls http://$HOST:2379 ${flags}`);
+    await using client = connect(machine.url, { deadlineMs: 60_000 });
+    const overwriteAll = async () => {
+      for (let at = 0; at < KEY_COUNT; at++) {
+        const { revision } = await client.put(`${at}`, new Uint8Array(2 ** 19));
+        if (at % 8 === 7) await client.compact(revision);
+      }
+    };
+    await overwriteAll();
+    isDown = false;
+    await uploading.promise;
+    const linesBefore = machine.server.lines.length;
+    await overwriteAll().finally(resumed.resolve);
+    const outcome = () =>
+      machine.server.lines.slice(linesBefore).find((it) => /server.backup/.test(it));
+    await until(() => outcome() !== undefined);
+    await machine.kill();
+    assertStringIncludes(outcome(), "saved backup");
   });
 }

@@ -77,7 +77,7 @@ export class BackupAttempts {
   async backUpIfOlder(dueMs: number, opened: Promise<boolean>): Promise<BackupFile | null> {
     const { signal } = this.#owner;
     signal.throwIfAborted();
-    const store = { dataDir: this.#host.dataDir, size: () => this.#sizes.measure() };
+    const store = { dataPath: this.#host.dataPath, size: () => this.#sizes.measure() };
     try {
       const destination = this.#destination = await this.#settings.open(signal, store);
       // Also if no backup is due, so that this member's failure shows before the others are gone.

@@ -47,7 +47,7 @@ export interface WrittenBackup {
 /** The store that a host backs up, for which a directory must leave room. */
 export interface GuardedStore {
   /** The path of its data: null if it has none on this machine, or undefined if unknown. */
-  readonly dataDir: string | null | undefined;
+  readonly dataPath: string | null | undefined;
   size(): StoreSize;
 }
 

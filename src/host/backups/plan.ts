@@ -10,7 +10,7 @@ import type { StoreSize } from "./store_size.ts";
 export interface BackupHost {
   readonly backend: Backend;
   /** The path of its data: null if it has none on this machine, or undefined if unknown. */
-  readonly dataDir?: string | null | undefined;
+  readonly dataPath?: string | null | undefined;
   /** Copies a backup to the data's disk, so that a slow destination keeps no memory in use. */
   readonly spool?:
     | ((content: AsyncIterable<Uint8Array>, size: () => StoreSize) => Promise<Spooled>)

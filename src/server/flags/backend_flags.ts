@@ -53,6 +53,11 @@ export interface BackendTarget {
   readonly location: string;
 }
 
+/** The path beside a database's file through which a server spools its backups. */
+export function spoolOf({ location }: BackendTarget): string {
+  return `${location}-spool`;
+}
+
 /** A store in a shared database. */
 export interface BackendSettings extends BackendTarget {
   readonly name: string;

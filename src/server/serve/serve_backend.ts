@@ -1,5 +1,4 @@
 /** `kvorum serve --backend`: one instance of a serverless store behind the usual client ports. */
-import { dirname } from "node:path";
 import type { Stoppable } from "../../base/clock.ts";
 import { formatId } from "../../base/ids.ts";
 import { compactCommand } from "../../core/state_machine/own_commands.ts";
@@ -16,7 +15,7 @@ import { SharedLog, type SharedLogOptions } from "../../backend/serverless/share
 import { VERSION } from "../../version.ts";
 import { serverBackups } from "./backups/server_backups.ts";
 import { asCommandError, openBackendDatabase } from "./data/backend_database.ts";
-import type { BackendSettings } from "../flags/backend_flags.ts";
+import { type BackendSettings, spoolOf } from "../flags/backend_flags.ts";
 import { reasonOf } from "../../base/command_error.ts";
 import { hostsOf } from "../flags/listen_url.ts";
 import type { ServeOptions } from "../flags/serve_flags.ts";
@@ -77,8 +76,8 @@ export async function serveBackend(
   const streams = new AbortController();
   const tokens = makeTokens(log);
   const isLocal = backend.kind === "sqlite" || backend.kind === "file";
-  const dataDir = isLocal ? dirname(backend.location) : null;
-  await using backups = serverBackups(options.backup, log, dataDir, logger, metrics.metrics);
+  const data = isLocal ? { path: backend.location, spoolPath: spoolOf(backend) } : null;
+  await using backups = serverBackups(options.backup, log, data, logger, metrics.metrics);
   const opened = openWhenReady(clients, log, options, logger, () => {
     clients.serve(
       clientHandlers(log, options, logger, metrics.metrics, streams.signal, audit, tokens, {

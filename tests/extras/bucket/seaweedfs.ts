@@ -1,4 +1,5 @@
 /** SeaweedFS, a server with S3's API, on loopback. */
+import { assert } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { freePorts } from "../../support/free_ports.ts";
 import { programPath } from "../../support/programs.ts";
@@ -80,6 +81,24 @@ export class Seaweedfs implements AsyncDisposable {
   async send(method: string, path: string, body?: string): Promise<{ ok: boolean; text: string }> {
     const response = await this.#client.fetch(`${this.endpoint}/${path}`, { method, body });
     return { ok: response.ok, text: await response.text() };
+  }
+
+  /** Creates a bucket whose Object Lock keeps every object for a day. */
+  async createLockedBucket(name: string): Promise<void> {
+    const headers = { "x-amz-bucket-object-lock-enabled": "true" };
+    const created = await this.#client.fetch(`${this.endpoint}/${name}`, {
+      method: "PUT",
+      headers,
+    });
+    assert(created.ok, await created.text());
+    const { ok, text } = await this.send(
+      "PUT",
+      `${name}?object-lock`,
+      "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>" +
+        "<DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention>" +
+        "</Rule></ObjectLockConfiguration>",
+    );
+    assert(ok, text);
   }
 
   /** Deletes the objects below a prefix. */

@@ -104,10 +104,10 @@ export class DirectoryDestination implements Destination {
 
   /** Undefined if the host does not know where its data is. */
   async #sharesDataDisk(): Promise<boolean | undefined> {
-    const dataDir = this.#options.store?.dataDir;
-    if (dataDir === undefined) return undefined;
+    const dataPath = this.#options.store?.dataPath;
+    if (dataPath === undefined) return undefined;
     // A member whose data directory was deleted needs its backup most.
-    return dataDir !== null && await sharesDisk(this.#path, dataDir).catch(ifMissing(false));
+    return dataPath !== null && await sharesDisk(this.#path, dataPath).catch(ifMissing(false));
   }
 
   /** Checks the room for the rest of the backup before each block. */

@@ -4,22 +4,23 @@ import type { Backend } from "../../../backend/backend.ts";
 import { BackupMonitor } from "../../../host/backups/backup_monitor.ts";
 import type { BackupHost, BackupPlan, HostBackups } from "../../../host/backups/plan.ts";
 import type { Logger } from "../monitoring/log.ts";
+import type { LocalData } from "./spool.ts";
 
 /**
  * Prepares a server's backups, which have yet to be started. Returns null without a plan.
- * @param dataDir Null if the server keeps no data on this machine.
+ * @param data Null if the server keeps no data on this machine.
  */
 export function serverBackups(
   plan: BackupPlan | null,
   backend: Backend,
-  dataDir: string | null,
+  data: LocalData | null,
   logger: Logger,
   metrics: Metrics,
 ): HostBackups | null {
   const backups = plan && plan.attach({
     backend,
-    dataDir,
-    spool: dataDir === null ? undefined : spoolIn(dataDir),
+    dataPath: data?.path ?? null,
+    spool: data === null ? undefined : spoolIn(data),
     onSaved({ file: { revision }, byteLength: bytes, deleted }, path) {
       logger.log("info", "server/backup", "saved backup", { path, revision, bytes, deleted });
     },
@@ -33,6 +34,6 @@ export function serverBackups(
 }
 
 /** A static import would slow down the start of every member without backups. */
-function spoolIn(directory: string): BackupHost["spool"] {
-  return async (content, size) => (await import("./spool.ts")).spool(directory, content, size);
+function spoolIn(data: LocalData): BackupHost["spool"] {
+  return async (content, size) => (await import("./spool.ts")).spool(data, content, size);
 }

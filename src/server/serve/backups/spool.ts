@@ -12,12 +12,18 @@ import { chunksOf } from "../data/file_content.ts";
 import { readDiskSpace } from "../monitoring/disk_space.ts";
 import { ifMissing, reservedBytes } from "./disk_room.ts";
 
+/** Where a server keeps its data, and the path on that disk that it may use for a spool. */
+export interface LocalData {
+  readonly path: string;
+  readonly spoolPath: string;
+}
+
 /**
- * Writes as much of the content to a file in `directory` as the store can spare room for. The
+ * Writes as much of the content to a file as the store can spare room for. The
  * result yields that part, and then reads the rest from the content itself.
  */
 export async function spool(
-  directory: string,
+  { path, spoolPath }: LocalData,
   content: AsyncIterable<Uint8Array>,
   size: () => StoreSize,
 ): Promise<Spooled> {
@@ -28,8 +34,8 @@ export async function spool(
   let spooledBytes = 0;
   let next = await blocks.next();
   // Reading the last block ends the snapshot, so a backup of one block needs no file.
-  while (next.value?.length === BLOCK_BYTES && await hasRoom(directory, size(), spooledBytes)) {
-    file ??= resources.use(await openUnnamed(directory));
+  while (next.value?.length === BLOCK_BYTES && await hasRoom(path, size(), spooledBytes)) {
+    file ??= resources.use(await openUnnamed(spoolPath));
     await appendBlock(file, next.value);
     spooledBytes += BLOCK_BYTES;
     next = await blocks.next();
@@ -45,19 +51,20 @@ export async function spool(
   };
 }
 
-async function hasRoom(directory: string, size: StoreSize, spooledBytes: number): Promise<boolean> {
+async function hasRoom(path: string, size: StoreSize, spooledBytes: number): Promise<boolean> {
   // A member whose data directory was deleted needs its backup most.
-  const space = await readDiskSpace(directory).catch(ifMissing(null));
+  const space = await readDiskSpace(path).catch(ifMissing(null));
   if (space === null) return false;
   return space.freeBytes - BLOCK_BYTES >= reservedBytes(space, size, spooledBytes + BLOCK_BYTES);
 }
 
 /** The system frees a file without a name when its process ends, even by a crash. */
-async function openUnnamed(directory: string): Promise<FileHandle> {
-  const path = `${directory}/backup-${crypto.randomUUID()}.spool`;
+async function openUnnamed(path: string): Promise<FileHandle> {
+  // A process may have died between the next two steps.
+  await rm(path, { force: true });
   const file = await open(path, "wx+", PRIVATE_FILE_MODE);
   try {
-    await rm(path);
+    await rm(path, { force: true });
     return file;
   } catch (error) {
     await file.close();

@@ -53,16 +53,16 @@ Deno.test("a destination that only resembles a directory takes no backup, but ca
 
 Deno.test("a directory on the data's disk says so, and a full one deletes nothing", async () => {
   const dir = tempDirectory();
-  const open = (dataDir, size) =>
-    new DirectoryDestination(dir, { store: { dataDir, size: () => size } });
+  const open = (dataPath, size) =>
+    new DirectoryDestination(dir, { store: { dataPath, size: () => size } });
   assertEquals(await open(tempDirectory(), SMALL).checkWritable(), { sharesDataDisk: true });
-  for (const dataDir of [null, undefined, `${dir}/deleted`]) {
-    assertEquals(await open(dataDir, SMALL).checkWritable(), { sharesDataDisk: false });
+  for (const dataPath of [null, undefined, `${dir}/deleted`]) {
+    assertEquals(await open(dataPath, SMALL).checkWritable(), { sharesDataDisk: false });
   }
   const { file } = await add(open(null, HUGE));
   // A host that does not know its disk assumes the worst.
-  for (const dataDir of [tempDirectory(), undefined]) {
-    await assertRejects(() => add(open(dataDir, HUGE)), Error, " TB more room: ");
+  for (const dataPath of [tempDirectory(), undefined]) {
+    await assertRejects(() => add(open(dataPath, HUGE)), Error, " TB more room: ");
   }
   assertEquals(fs.readdirSync(dir), [file.name]);
 });
@@ -100,7 +100,7 @@ Deno.test("spool() reads ahead as far as the room lasts, and leaves no file", as
       for (const chunk of chunks) yield (readCount++, chunk);
     };
     await using spooled = await spool(
-      dir,
+      { path: dir, spoolPath: `${dir}/spool` },
       content(),
       () => checks++ < blocksWithRoom ? SMALL : HUGE,
     );
