@@ -36,6 +36,7 @@ function rejectChanged(given: unknown): void {
   if (typeof value === "number" && !Number.isFinite(value)) {
     throw new TypeError(`Cannot store ${value}, which JSON writes as null: pass null or a text`);
   }
+  // deno-lint-ignore kvorum/simulated -- this reads no clock
   if (given instanceof Date && value === null) {
     throw new TypeError("Cannot store an invalid date, which JSON writes as null: pass null");
   }

@@ -75,7 +75,7 @@ Deno.test("a builder can be extended once, whether or not its extension has comm
 
 Deno.test("transact() says to await a read that is no longer needed", () =>
   withClient(async ({ client }) => {
-    const run = (memory) => void memory.get("k").catch(() => {});
+    const run = (memory) => void Promise.allSettled([memory.get("k")]);
     await assertRejects(() => K.transact(client, run), TypeError, "no longer needed");
   }));
 

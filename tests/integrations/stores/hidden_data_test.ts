@@ -24,6 +24,7 @@ const inTask = (edit) => inList((tasks, at) => tasks.with(at, edit(tasks[at])));
 const EDITS = {
   rename: (plan) => ({ ...plan, name: "renamed" }),
   finish: inTask((task) => ({ ...task, state: "done" })),
+  reopen: inTask((task) => ({ ...task, state: "open" })),
   relabel: inTask(({ label: _, ...rest }) => ({ ...rest, label: "relabelled" })),
   renameOwner: inTask((task) => ({ ...task, owner: { ...task.owner, name: "Bo" } })),
   editInPlace: (plan, at) => (plan.now[at].id += 100, plan),

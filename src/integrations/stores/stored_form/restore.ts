@@ -4,15 +4,14 @@
  * Invariant: hidden data leaves the store only with a removed object, or an assigned field.
  */
 import { hidesData, isPlain, type Origin } from "./origins.ts";
-import { fingerprint, isObject, isOpaque, isRecord, isSame, partOf } from "./parts.ts";
+import { fingerprint, hasToJson, isObject, isOpaque, isRecord, isSame, partOf } from "./parts.ts";
 import { isSameSpelling } from "./read_back.ts";
 import type { Traced } from "./tags.ts";
 
 /** An update could lose hidden data, or give it to another object. */
 export class HiddenDataError extends TypeError {
   override message = "Cannot update a part with stored data that its schema drops or replaces: " +
-    "copy an item as in { ...item }, let the schema keep that data, as looseObject does, or use " +
-    "a codec";
+    "copy an item as in { ...item }, remove and add items in separate updates, or use a codec";
 }
 
 /**
@@ -25,11 +24,12 @@ export function restored(traced: Traced, root: Origin, mode: "minimal" | "explic
   const kept = new Set<Origin>();
   /** The fingerprints of the items that cannot have a tag. */
   const untraced = new Set<string>();
-  let hasNewObject = false;
+  const newObjects: object[] = [];
   let hasNewItem = false;
 
-  /** @param places What stood in this place before. A merged object has several. */
-  function restore(part: unknown, places: readonly Origin[]): unknown {
+  /** @param before What stood in this place before. A merged object has several. */
+  function restore(part: unknown, before: readonly Origin[], holder?: object): unknown {
+    const places = before.filter((place) => !traced.assigned.get(place)?.includes(holder));
     const isUnchanged = (place: Origin) =>
       isOpaque(part) ? traced.origins.get(part)?.includes(place) : isSame(place.shown, part);
     const same = places.filter((place) => place.parts === null && isUnchanged(place));
@@ -38,24 +38,28 @@ export function restored(traced: Traced, root: Origin, mode: "minimal" | "explic
     if (leaves.length > 0) return leaves[0].stored;
     if (same.length > 0) return mode === "explicit" ? part : undefined;
     // Safety: an edit of a list or an object that is shown in another shape would drop the rest.
-    if (places.some((it) => hidesData(it) && isObject(it.stored))) throw new HiddenDataError();
+    if (places.some((it) => hidesData(it) && (isRecord(it.stored) || Array.isArray(it.stored)))) {
+      throw new HiddenDataError();
+    }
     if (Array.isArray(part)) return restoreItems(part, places);
     if (isPlain(part)) return restoreFields(part);
-    hasNewObject ||= isRecord(part);
+    if (isRecord(part)) newObjects.push(part);
     return part;
   }
 
   function restoreFields(object: object): object {
     const origins = traced.origins.get(object)!.filter(({ parts }) => parts !== null);
     if (origins.length === 0 && object === traced.value && root.parts) origins.push(root);
-    hasNewObject ||= origins.length === 0;
+    if (origins.length === 0) newObjects.push(object);
     origins.forEach((origin) => kept.add(origin));
     const names = new Set([object, ...origins.map(({ stored }) => stored!)].flatMap(Object.keys));
     // Safety: a field that the schema has renamed would outlast its removal.
     const isRemoved = (name: string) => partOf(object, name) === undefined;
     if (origins.some((origin) => addedFields(origin).some(isRemoved))) throw new HiddenDataError();
     const placesOf = (name: string) => origins.flatMap(({ parts }) => parts?.get(name) ?? []);
-    const fields = [...names].map((name) => [name, restore(partOf(object, name), placesOf(name))]);
+    const fields = [...names].map((
+      name,
+    ) => [name, restore(partOf(object, name), placesOf(name), object)]);
     return Object.fromEntries(fields.filter(([, part]) => part !== undefined));
   }
 
@@ -84,11 +88,20 @@ export function restored(traced: Traced, root: Origin, mode: "minimal" | "explic
     }
     const isList = Array.isArray(shown);
     const within = [...parts.values()];
-    const isGone = !isList && !kept.has(origin) && within.some(hidesData);
-    return isGone && hasNewObject || within.some((part) => mayBeRebuilt(part, isList));
+    const isLost = !isList && !kept.has(origin) && within.some(mayBeMissing);
+    return isLost || within.some((part) => mayBeRebuilt(part, isList));
+  }
+
+  /** Whether a new object may lack this hidden field, or have it in the form that is shown. */
+  function mayBeMissing(field: Origin): boolean {
+    const { shown } = field;
+    if (newObjects.length === 0 || !hidesData(field)) return false;
+    return shown === undefined || isObject(shown) && !hasToJson(shown) ||
+      newParts.has(fingerprint(shown));
   }
 
   const json = restore(traced.value, [root]);
+  const newParts = new Set(newObjects.flatMap(Object.values).map(fingerprint));
   if (mayBeRebuilt(root, false)) throw new HiddenDataError();
   return json;
 }

@@ -1,0 +1,49 @@
+/** Parses JSON so that writing it again keeps the numbers that JavaScript rounds. */
+
+/** The parts of `JSON` that older browsers lack. */
+const SOURCE_JSON = JSON as { rawJSON?(text: string): unknown };
+
+/** A double keeps 15 digits, and any exponent of two digits. */
+const MAY_ROUND = /[\d.]{16}|\d[eE][+-]?\d{3}/;
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+
+/** A number that JavaScript rounds, such as a 64-bit ID. JSON writes it with its own digits. */
+export class ExactNumber {
+  readonly #digits: string;
+
+  constructor(digits: string) {
+    this.#digits = digits;
+  }
+
+  toJSON(): unknown {
+    return SOURCE_JSON.rawJSON!(this.#digits);
+  }
+}
+
+/** Whether JSON has a number that `JSON.parse` and `JSON.stringify` could change. */
+export function hasRoundedNumber(json: string): boolean {
+  return MAY_ROUND.test(json) && (json.match(STRING_OR_NUMBER) ?? []).some(isRounded);
+}
+
+/**
+ * Like `JSON.parse`, but each such number becomes an {@linkcode ExactNumber}.
+ * @throws {TypeError} if there is one, and the runtime cannot write its digits
+ */
+export function parseExact(json: string): unknown {
+  if (!hasRoundedNumber(json)) return JSON.parse(json);
+  if (SOURCE_JSON.rawJSON === undefined) {
+    throw new TypeError(
+      "Cannot keep the digits of a number that JavaScript rounds, because this runtime lacks " +
+        "JSON.rawJSON: store the number as text, or use a codec",
+    );
+  }
+  return JSON.parse(
+    json,
+    (_name, value, { source = '""' }: { source?: string } = {}) =>
+      isRounded(source) ? new ExactNumber(source) : value,
+  );
+}
+
+function isRounded(token: string): boolean {
+  return token[0] !== '"' && MAY_ROUND.test(token) && String(Number(token)) !== token;
+}
