@@ -19,6 +19,8 @@ export interface CallContext {
   readonly isGone?: () => boolean;
   /** The caller's login, resolved by the protocol through `Logins`. See {@linkcode Login}. */
   readonly caller: number;
+  /** The subject of a scoped token, in a write that is proposed as the token's issuer. */
+  readonly subject?: string;
   /** Why the caller could not be authenticated, for a service that reports this in a response. */
   readonly authError?: RpcError;
   /** The client's connection, if there is one. */
@@ -101,10 +103,11 @@ export function abortCheckOf({ signal, isGone }: CallContext): AbortCheck {
 
 /** The part of a context that a backend needs for proposals and reads. */
 export function proposeOptions(context: CallContext): ProposeOptions {
-  const { signal, requestIdentity: identity, caller: login } = context;
+  const { signal, requestIdentity: identity, caller: login, subject } = context;
   // Scoped logins are negative and stay out of the log, which rejects a command without a login.
   if (login > Login.Anonymous) {
-    return { login, ...proposeOptions({ ...context, caller: Login.Anonymous }) };
+    const options = { login, ...proposeOptions({ ...context, caller: Login.Anonymous }) };
+    return subject === undefined ? options : { ...options, subject };
   }
   if (signal === undefined) return identity === undefined ? NO_OPTIONS : { identity };
   return identity === undefined ? { signal } : { signal, identity };

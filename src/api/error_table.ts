@@ -1,6 +1,11 @@
 import { FEED_INTERVALS_MAX } from "../base/limits.ts";
 import { GrpcCode } from "../base/rpc_error.ts";
 import type { Reason } from "../core/state_machine/result.ts";
+import {
+  JOURNAL_BYTES_MIN,
+  JOURNAL_PREFIX_BYTES_MAX,
+  JOURNALS_BYTES_MAX,
+} from "../proto/journal.ts";
 import type { MemberErrorReason } from "../backend/errors.ts";
 
 /** Every reason that can reach a client. */
@@ -74,9 +79,24 @@ export const ERROR_TABLE = {
     GrpcCode.FAILED_PRECONDITION,
     'kvorum: the store is below feature level 6; raise it with "kvorum level raise 6"',
   ],
-  "level too low for own jobs": [
+  "level below 7": [
     GrpcCode.FAILED_PRECONDITION,
     'kvorum: the store is below feature level 7; raise it with "kvorum level raise 7"',
+  ],
+  "count differs": [GrpcCode.OUT_OF_RANGE, "kvorum: the range has another number of keys"],
+  "invalid journal": [
+    GrpcCode.INVALID_ARGUMENT,
+    `kvorum: a journal needs a prefix of 1 to ${JOURNAL_PREFIX_BYTES_MAX} bytes, and a budget of ` +
+    `${JOURNAL_BYTES_MIN} to ${JOURNALS_BYTES_MAX} bytes`,
+  ],
+  "journals overlap": [
+    GrpcCode.FAILED_PRECONDITION,
+    'kvorum: the prefix overlaps that of another journal; see "kvorum journal list"',
+  ],
+  "journals too large": [
+    GrpcCode.FAILED_PRECONDITION,
+    `kvorum: the budgets of all journals together may be at most ${JOURNALS_BYTES_MAX} bytes; ` +
+    'see "kvorum journal list"',
   ],
   "level too low": [
     GrpcCode.FAILED_PRECONDITION,

@@ -5,6 +5,7 @@ import { DATABASES } from "./database.ts";
 import { ELECTION } from "./election.ts";
 import { FEED } from "./feed.ts";
 import { JOBS } from "./jobs.ts";
+import { JOURNAL } from "./journal.ts";
 import { KEYS } from "./keys.ts";
 import { KV } from "./kv.ts";
 import { LEASE } from "./lease.ts";
@@ -29,6 +30,7 @@ const SERVICES = {
   DATABASES,
   CLOCK,
   TOKENS,
+  JOURNAL,
 };
 
 /** Every service of a cluster. `Guard` accepts no other, so no other can be served. */

@@ -5,7 +5,7 @@
  */
 import { pathToFileURL } from "node:url";
 import { SeededPrng } from "../../src/base/prng.ts";
-import type { HashKv } from "../../src/client/mod.ts";
+import type { ChangeListing, HashKv, KvorumClient } from "../../src/client/mod.ts";
 import { PLATFORM_CLOCK as clock } from "../../src/platform/clock.ts";
 import { KEYS } from "../../src/proto/keys.ts";
 import { bundleProgram } from "../support/bundle_program.ts";
@@ -16,6 +16,7 @@ import { hasHistory } from "../upgrade/releases.ts";
 import { Findings } from "./environment.ts";
 import { ERASURES, type Fault, type FaultName, FAULTS, type Host, type Route } from "./host.ts";
 import type { RunningHost, Stage } from "./host.ts";
+import { JOURNALED } from "./journaled_range.ts";
 import { checkTenants } from "./tenants.ts";
 
 type Load = typeof import("./load.ts");
@@ -140,6 +141,7 @@ class ContractRun {
       await this.#stage.untilWrites();
       await this.#startCounters();
       if (this.#options.level === undefined) await this.#raiseLevel();
+      await this.#awaitJournal();
       for (let round = 0; round < this.#options.rounds; round++) {
         for (const name of faults) {
           if (name === "previousRelease" && round > 0) continue;
@@ -202,6 +204,32 @@ class ContractRun {
     await this.#untilCounted(this.#laterProgress, 1);
   }
 
+  /** The journal's workload starts once the store has level 7. */
+  async #awaitJournal(): Promise<void> {
+    if (this.#options.level === 6 || !this.#workloads.some(({ name }) => name === "journal")) {
+      return;
+    }
+    this.#step("turning on the journal");
+    this.#laterProgress.push("journaled writes", "reverts");
+    await this.#untilCounted(this.#laterProgress, 1);
+  }
+
+  /** The journal up to a revision, or null if the workload has not turned it on. */
+  async #journalOf(client: KvorumClient, revision: number): Promise<ChangeListing | null> {
+    if (!this.#laterProgress.includes("reverts")) return null;
+    return await this.#stage.kvorum.listChanges(client, JOURNALED, { revision, limit: 0 });
+  }
+
+  /** Each journal evicts as it grows, so this compares the part that both still have. */
+  #compareJournals(a: ChangeListing | null, b: ChangeListing | null, where: string): void {
+    if (a === null || b === null) return;
+    const since = Math.max(a.since, b.since);
+    const [left, right] = [a, b].map(({ changes }) =>
+      JSON.stringify(changes.filter(({ revision }) => revision > since))
+    );
+    if (left !== right) this.findings.report(`the journal differs ${where}: ${left} and ${right}`);
+  }
+
   async #survive(name: FaultName): Promise<void> {
     const progress = [
       ...this.#workloads.flatMap(({ progress }) => progress),
@@ -260,6 +288,8 @@ class ContractRun {
         if (restored.hash !== original.hash) {
           findings.report(`a backup has HashKV ${restored.hash}, and the store ${original.hash}`);
         }
+        const journal = await this.#journalOf(truth, revision);
+        this.#compareJournals(journal, await this.#journalOf(copy.client, revision), "in a backup");
         const first = await copy.client.put("backup", "");
         const held = await kvorum.tryLock(copy.client, "restored", { ttlSeconds: 600 }, () => {});
         if (held.isAcquired) findings.report("a restore has freed a lock whose holder may run");
@@ -284,10 +314,12 @@ class ContractRun {
   async #checkServersAgree(): Promise<void> {
     const { truth, kvorum, findings } = this.#stage;
     const { revision } = await truth.put("end", "");
+    const journal = await this.#journalOf(truth, revision);
     const results = await Promise.all(
       this.#running.directRoute().endpoints.map(async (url) => {
         await using client = kvorum.connect(url, { deadlineMs: WAIT_MS_MAX });
         await client.get("end");
+        this.#compareJournals(journal, await this.#journalOf(client, revision), "on two servers");
         return await kvorum.hashKv(client, revision);
       }),
     );

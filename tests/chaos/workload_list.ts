@@ -6,6 +6,7 @@ import { Bulk } from "./bulk.ts";
 import { Callers, NAMES } from "./callers.ts";
 import type { Environment, Findings, Seen } from "./environment.ts";
 import { Jobs } from "./jobs.ts";
+import { Journaled } from "./journaled.ts";
 import { KvAccounts } from "./kv_accounts.ts";
 import { Mirror } from "./mirror.ts";
 import { Reminders } from "./reminders.ts";
@@ -117,6 +118,15 @@ export const WORKLOADS: readonly Workload[] = [
     guarantees: ["A changed schedule does not apply its new rule to times before the change"],
     progress: ["rules changed"],
     prepare: inProcesses(1, "rules", () => new RuleChanges()),
+  },
+  {
+    name: "journal",
+    guarantees: [
+      "A journal has every change since the revision that it names, on every server and in a backup",
+      "`revert` restores a whole earlier state, in one revision",
+    ],
+    progress: [],
+    prepare: inProcesses(2, "journal", () => new Journaled()),
   },
   {
     name: "bulk",

@@ -56,9 +56,11 @@ Deno.test("KeySpace refuses the entries of databases, and passes calls without r
   for (const rpc of callsWith("database")) {
     assertThrows(() => space.addPrefix(rpc, sampleOf(rpc.request, "k")), TypeError, "a namespace");
   }
-  // Permissions belong to the whole store. Only etcd's clients send the calls of locks and
+  // Permissions and the list of journals belong to the whole store.
+  // Only etcd's clients send the calls of locks and
   // elections, and only a read replica's server relays.
-  const absolute = /^(Auth|Tokens|Lock|Election)\/|^Feed\/Rights$|^Databases\/Relay$/;
+  const absolute =
+    /^(Auth|Tokens|Lock|Election)\/|^Feed\/Rights$|^Journal\/List$|^Databases\/Relay$/;
   assertEquals(callsWith("absolute").map(nameOf).filter((name) => !absolute.test(name)), []);
   for (const rpc of callsWith("none", "all", "absolute")) {
     const [request, response] = [sampleOf(rpc.request, "k"), sampleOf(rpc.response, "app/k")];

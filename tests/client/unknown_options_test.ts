@@ -40,6 +40,8 @@ function shortCalls(client, session) {
     (it) => first(K.streamRange(client, "k", it)),
     (it) => first(K.watchState(client, "k", it)),
     (it) => K.keyHistory(client, "k", it),
+    (it) => K.keepChanges(client, "journaled/", it),
+    (it) => K.listChanges(client, "journaled/k", it),
     (it) => first(K.listFolder(client, "other/", it)),
     (it) => K.typed(client, undefined, it),
     (it) => typed.put("k", 1, it),

@@ -186,6 +186,30 @@ export const KEY_ROWS: Table = {
   keyHistory: [
     ["a prefix", ({ client }) => K.keyHistory(client, { prefix: "a" }), { fails: "key" }],
   ],
+  keepChanges: [
+    ["a range", ({ client }) => K.keepChanges(client, { prefix: "a/" }), { fails: "prefix" }],
+    ["an unset prefix", ({ client }) => K.keepChanges(client), { fails: "prefix" }],
+    ["a budget from the environment", ({ client }) => K.keepChanges(client, "a/", { bytes: "" }), {
+      fails: "Invalid bytes",
+    }],
+  ],
+  listChanges: [
+    ["no journal", ({ client }) => K.listChanges(client, { prefix: "a/" }), {
+      fails: "no journal",
+    }],
+    ["an unset range", ({ client }) => K.listChanges(client), { fails: "range" }],
+  ],
+  revert: [
+    ["revert(range, 41)", ({ client }) => K.revert(client, { prefix: "a/" }, 41), {
+      fails: "to, dryRun",
+    }],
+    ["a revision option", ({ client }) => K.revert(client, "a", { revision: 1 }), {
+      fails: "revision",
+    }],
+    ["an unset prefix", ({ client }) => K.revert(client, { prefix: undefined }, { to: 1 }), {
+      fails: "prefix",
+    }],
+  ],
   listFolder: [
     ["a range", ({ client }) => K.listFolder(client, { prefix: "a" }), { fails: "prefix" }],
     ["an unset prefix", ({ client }) => K.listFolder(client), { fails: "prefix" }],

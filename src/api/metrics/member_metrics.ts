@@ -246,6 +246,11 @@ function leaseMetrics({ machine }: Backend): readonly Metric[] {
       () => counts.expired,
     ),
     gauge("kvorum_leases", "Active leases.", () => grantedLeaseCount(machine.leases)),
+    gauge(
+      "kvorum_journal_bytes",
+      "The size of all journals of changes, in bytes.",
+      () => machine.journals.usedBytes,
+    ),
   ];
 }
 

@@ -1,5 +1,5 @@
 import { type Backend, NO_LEASES } from "../../backend/backend.ts";
-import { COUNTERS_LEVEL, LEVEL } from "../../base/level.ts";
+import { COUNTERS_LEVEL, JOURNAL_LEVEL, LEVEL } from "../../base/level.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { mayExtendedTxn } from "../../core/state_machine/auth/access.ts";
 import { checkTtls } from "../../core/state_machine/extended_operations.ts";
@@ -15,6 +15,7 @@ import {
   type IncrementResponse,
   outlineOfTxn,
   type RaiseLevelRequest,
+  requiresCount,
   type TouchRequest,
   type TouchResponse,
   txnOf,
@@ -42,11 +43,13 @@ export class KeysService {
     this.#kv.checkTxn(outline, context);
     const reason = checkTtls(request);
     if (reason !== null) throw rpcError(reason);
+    const kind = requiresCount(request) ? CommandKind.CountingTxn : CommandKind.ExtendedTxn;
+    if (kind === CommandKind.CountingTxn) await this.#requireCountingLevel(context);
     if (this.#backend.machine.level < COUNTERS_LEVEL) await this.#admitFirstUse(request, context);
     // The minimum TTL of leases lets a renewal outlast an election. A key's own TTL has no
     // renewals.
     const body = encodeToBytes(ExtendedTxnRequest, request);
-    return await this.#kv.writeTxn(outline, CommandKind.ExtendedTxn, body, context);
+    return await this.#kv.writeTxn(outline, kind, body, context);
   }
 
   /** Adds to a counter. */
@@ -84,6 +87,14 @@ export class KeysService {
     await context.confirm?.();
     await this.#backend.reachLevel(level);
     return { header: responseHeader(this.#backend, this.#backend.machine.store.revision) };
+  }
+
+  /** A revert must not raise the level, which would shorten the history that it reads. */
+  async #requireCountingLevel(context: CallContext): Promise<void> {
+    const backend = this.#backend;
+    if (backend.machine.level >= JOURNAL_LEVEL) return;
+    await backend.linearize({ ...proposeOptions(context), ...NO_LEASES });
+    if (backend.machine.level < JOURNAL_LEVEL) throw rpcError("level below 7");
   }
 
   /** Raising the level cannot be undone, so only a permitted request that needs it may do so. */

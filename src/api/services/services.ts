@@ -10,6 +10,7 @@ import { DATABASES } from "../../proto/database.ts";
 import { ELECTION } from "../../proto/election.ts";
 import { FEED } from "../../proto/feed.ts";
 import { JOBS } from "../../proto/jobs.ts";
+import { JOURNAL } from "../../proto/journal.ts";
 import { KEYS } from "../../proto/keys.ts";
 import { KV } from "../../proto/kv.ts";
 import { LEASE } from "../../proto/lease.ts";
@@ -25,6 +26,7 @@ import {
   ELECTION_ACCESS,
   FEED_ACCESS,
   JOBS_ACCESS,
+  JOURNAL_ACCESS,
   KEYS_ACCESS,
   KV_ACCESS,
   LEASE_ACCESS,
@@ -56,6 +58,7 @@ import { RefusalReports } from "../auth/space/refusal_reports.ts";
 import { ScopedSpace } from "../auth/space/scoped_space.ts";
 import { FeedService } from "./feed_service.ts";
 import { JobsService } from "./jobs_service.ts";
+import { JournalService } from "./journal_service.ts";
 import { KeyQueue } from "./key_queue.ts";
 import { KeysService } from "./keys_service.ts";
 import { type KvLimits, KvService } from "./kv_service.ts";
@@ -84,6 +87,7 @@ export interface CallServices extends ServiceSet {
   readonly databases: Guarded<typeof DATABASES>;
   readonly clock: Guarded<typeof CLOCK>;
   readonly tokens: Guarded<typeof TOKENS>;
+  readonly journal: Guarded<typeof JOURNAL>;
   readonly logins: Logins;
   readonly databaseWrites: DatabaseWrites;
   /** Aborts when the services are closed. */
@@ -184,6 +188,7 @@ export function createCallServices(
     databases: guard.protect(DATABASES, DATABASES_ACCESS, databases),
     clock: guard.protect(CLOCK, CLOCK_ACCESS, new ClockService(backend)),
     tokens: guard.protect(TOKENS, TOKENS_ACCESS, new TokenService(backend)),
+    journal: guard.protect(JOURNAL, JOURNAL_ACCESS, new JournalService(backend)),
     logins,
     close() {
       stop.abort();
@@ -211,5 +216,6 @@ function servedBy(services: Omit<CallServices, "served">): readonly Served[] {
     ...serve(DATABASES, services.databases),
     ...serve(CLOCK, services.clock),
     ...serve(TOKENS, services.tokens),
+    ...serve(JOURNAL, services.journal),
   ];
 }

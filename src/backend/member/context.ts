@@ -14,6 +14,7 @@ export interface MemberContext {
   readonly calls: PeerCalls;
   readonly slices: SliceScheduler;
   nowMs(): number;
+  wallMs(): number;
   /** Whether this member leads and has applied an entry of its own term. */
   leads(): boolean;
   /** Returns whether the commands were appended. */

@@ -1,4 +1,4 @@
-/** Reads the earlier versions of a key, as far as compaction has kept them. */
+/** Reads the earlier versions of a key, as far as compaction or a journal has kept them. */
 import { sleep } from "../../base/sleep.ts";
 import { create } from "../../proto/codec.ts";
 import { WATCH, WatchCreateRequest, WatchFilter } from "../../proto/watch.ts";
@@ -7,6 +7,8 @@ import { atLeast, checkCallOptions, checkClient, waitOf } from "../calls/argumen
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { type Data, toBytes } from "../data.ts";
 import { CompactedError, KvorumError } from "../errors.ts";
+import { JournalCursor } from "../journal/journal_cursor.ts";
+import type { RecordedChange } from "../journal/list_changes.ts";
 import type { KeyValue } from "../kv/key_value.ts";
 import type { GetOptions } from "../kv/operation.ts";
 import { cancellationError } from "../watch/watch.ts";
@@ -22,7 +24,16 @@ export interface KeyChange {
   readonly revision: number;
   /** The version that it wrote, or null for a deletion. */
   readonly kv: KeyValue | null;
+  /** When it was made, or null unless a journal has recorded that. */
+  readonly at: Date | null;
+  /** Who made it, as in `listChanges`. It is empty unless a journal has recorded that. */
+  readonly by: string;
+  /** Whether a journal has recorded that the key expired. */
+  readonly isExpiry: boolean;
 }
+
+/** A change as the store's history has it. */
+type Version = Pick<KeyChange, "revision" | "kv">;
 
 /** The result of {@linkcode keyHistory}. */
 export interface KeyHistory {
@@ -55,7 +66,8 @@ export interface KeyHistoryOptions extends WaitOptions {
 
 /**
  * Reads the changes of a key, including its deletions and the versions before them. It makes one
- * request for each change.
+ * request for each change. If a journal covers the key, the changes have their time and author, and
+ * reach past compaction.
  *
  * @throws {KvorumError} `PERMISSION_DENIED` if the user may not read the key, and `UNIMPLEMENTED`
  * if etcd would have to report its deletions
@@ -108,15 +120,56 @@ export async function visitHistory(
 }
 
 /**
- * Yields the changes of a key, newest first.
- * @returns the revision to which the store is compacted, or 0
- * @throws {CompactedError} at the end of the retained history, if the key had earlier versions
+ * Yields the changes of a key, newest first: those of the history, then those of its journal.
+ * @returns the revision before which changes may be missing, or 0
+ * @throws {CompactedError} at the end of what is retained, if the key had earlier versions
  */
 export async function* changesOf(
   client: KvorumClient,
   key: Uint8Array,
   options: GetOptions & WaitOptions,
 ): AsyncGenerator<KeyChange, number> {
+  const journal = new JournalCursor(client, key, options);
+  const versions = versionsOf(client, key, options);
+  let oldest: Version | null = null;
+  let end: { readonly revision: number; readonly isCut: boolean };
+  try {
+    let next = await versions.next();
+    for (; !next.done; next = await versions.next()) {
+      yield changeOf(oldest = next.value, await journal.find(oldest.revision));
+    }
+    end = { revision: next.value, isCut: false };
+  } catch (error) {
+    if (!(error instanceof CompactedError)) throw error;
+    end = { revision: error.compactRevision, isCut: true };
+  }
+  if (end.revision === 0 && !end.isCut) return 0;
+  let earliest: KeyValue | null = null;
+  for await (const recorded of journal.complete()) {
+    earliest = recorded.before;
+    if (recorded.revision >= (oldest?.revision ?? Infinity)) continue;
+    yield changeOf(oldest = { revision: recorded.revision, kv: recorded.after }, recorded);
+  }
+  // The oldest recorded change holds the version that it replaced.
+  if (earliest !== null && earliest.modRevision < oldest!.revision) {
+    yield changeOf(oldest = { revision: earliest.modRevision, kv: earliest }, null);
+  }
+  const compactRevision = Math.min(end.revision, journal.since);
+  if (end.isCut && oldest?.kv?.version !== 1) throw new CompactedError(compactRevision);
+  return compactRevision;
+}
+
+function changeOf(version: Version, recorded: RecordedChange | null): KeyChange {
+  const { at = null, by = "", cause } = recorded ?? {};
+  return { ...version, at, by, isExpiry: cause === "expiry" };
+}
+
+/** Like {@linkcode changesOf}, for the store's history alone. */
+async function* versionsOf(
+  client: KvorumClient,
+  key: Uint8Array,
+  options: GetOptions & WaitOptions,
+): AsyncGenerator<Version, number> {
   let through = options.revision ?? 0;
   try {
     const newest = await client.range(key, options);

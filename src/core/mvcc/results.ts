@@ -62,6 +62,7 @@ export type MvccReason =
   | "lease exists"
   | "not an integer"
   | "overflow"
+  | "count differs"
   | "duplicate key"
   | "too many operations"
   | "write too large"

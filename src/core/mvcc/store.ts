@@ -44,6 +44,8 @@ export interface StoreListener {
   onCompact(revision: number): void;
   /** A snapshot has replaced the store, whose revision was `revisionBefore`. */
   onRestore(revisionBefore: number): void;
+  /** The store has skipped over the revisions between `revisionBefore` and its current one. */
+  onSkip?(revisionBefore: number): void;
 }
 
 /** Options of an {@linkcode MvccStore}. */
@@ -80,7 +82,7 @@ const NO_ATTACHMENTS: LeaseAttachments = { attach() {}, detach() {} };
 export class MvccStore implements WritableStore {
   /** Notified when keys are attached to or detached from leases. */
   leases: LeaseAttachments = NO_ATTACHMENTS;
-  /** The watch hub, the feed hub while it has cursors, and any of the host's. */
+  /** The watch hub, the feed hub and the journals while they are in use, and the host's. */
   listeners: readonly StoreListener[] = [];
   /** The open feeds of read replicas. */
   feedCount = 0;
@@ -194,6 +196,9 @@ export class MvccStore implements WritableStore {
     assert(Number.isSafeInteger(this.#revision + count), "Revisions are safe integers");
     this.#revision += count;
     this.#visibleRevision = this.#revision;
+    // A single step, as for a write that changes no key, passes over no revision.
+    if (count <= 1) return;
+    for (const listener of this.listeners) listener.onSkip?.(this.#revision - count);
   }
 
   /**

@@ -23,6 +23,7 @@ import {
 import { AlarmAction, AlarmRequest, AlarmResponse, AlarmType } from "../../proto/maintenance.ts";
 import { DatabaseWriteRequest, DatabaseWriteResponse } from "../../proto/database.ts";
 import { NextRequest, NextResponse } from "../../proto/jobs.ts";
+import { KeepRequest, KeepResponse } from "../../proto/journal.ts";
 import { ExtendedTxnRequest, ExtendedTxnResponse } from "../../proto/keys.ts";
 import { Empty } from "../../proto/rpc.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
@@ -35,6 +36,7 @@ import {
 } from "./auth/apply_auth.ts";
 import {
   applyCompaction,
+  applyCountingTxn,
   applyDeleteRange,
   applyExtendedTxn,
   applyPut,
@@ -163,6 +165,13 @@ const HANDLERS: Readonly<Record<CommandKind, Handler>> = {
   ),
   [CommandKind.Next]: handler(NextRequest, applyNext, NextResponse, mayNext),
   [CommandKind.Resume]: handler(decodeNumberBody, applyResume, Empty, internalOnly),
+  [CommandKind.KeepJournal]: handler(KeepRequest, applyKeepJournal, KeepResponse, rootOnly),
+  [CommandKind.CountingTxn]: handler(
+    ExtendedTxnRequest,
+    applyCountingTxn,
+    ExtendedTxnResponse,
+    mayExtendedTxn,
+  ),
 };
 
 /**
@@ -211,6 +220,11 @@ function applyAlarm(state: MachineState, request: AlarmRequest): Outcome {
       return "malformed command";
   }
   return response;
+}
+
+/** Creates, resizes or erases a journal. Journals lie outside the quota. */
+function applyKeepJournal(state: MachineState, request: KeepRequest): Outcome {
+  return state.alarms.has(AlarmType.CORRUPT) ? "corrupt" : state.journals.keep(request);
 }
 
 /** Records the name and client URLs that a member publishes at startup. */

@@ -11,7 +11,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from "../../proto/kv.ts";
-import { type ExtendedTxnRequest, outlineOfTxn } from "../../proto/keys.ts";
+import { type ExtendedTxnRequest, outlineOfTxn, requiresCount } from "../../proto/keys.ts";
 import { checkTtls, ExtendedOperations } from "./extended_operations.ts";
 import { deleteRangeResponse, putResponse, txnResponse } from "./kv_response.ts";
 import type { MachineState, Outcome } from "./outcome.ts";
@@ -45,6 +45,12 @@ export function applyTxn(state: MachineState, request: TxnRequest): Outcome {
 
 /** Applies a transaction that may have expiring puts, increments and touches. */
 export function applyExtendedTxn(state: MachineState, request: ExtendedTxnRequest): Outcome {
+  // A member below the level of `CountingTxn` reads a required count as an empty operation.
+  return requiresCount(request) ? "key not found" : applyCountingTxn(state, request);
+}
+
+/** Applies an extended transaction that may also require counts. */
+export function applyCountingTxn(state: MachineState, request: ExtendedTxnRequest): Outcome {
   const outline = outlineOfTxn(request);
   const reason = refusal(state, mayPut(outline)) ?? checkTxnRequest(outline, Infinity) ??
     checkTtls(request);

@@ -90,6 +90,7 @@ export class CommandRunner {
   }
 
   #run(kind: CommandKind, body: Uint8Array, user: UserRights | null): CommandResult {
+    this.#state.journals.begin(kind, user);
     const outcome = applyCommand(this.#state, kind, body, user);
     while (this.#leftLeases.length > 0) this.#state.leases.removeEmpty(this.#leftLeases.pop()!);
     const { revision } = this.#state.store;

@@ -1,6 +1,6 @@
 /**
- * Expiring puts, increments and touches: the operations that an extended transaction adds to
- * etcd's.
+ * Expiring puts, increments, touches and required counts: the operations that an extended
+ * transaction adds to etcd's.
  */
 import { assert } from "../../base/assert.ts";
 import { latin1, latin1Bytes } from "../../base/bytes.ts";
@@ -15,6 +15,7 @@ import {
 } from "../../proto/keys.ts";
 import type { KeyValue } from "../../proto/kv.ts";
 import { freeKeyLeaseId, isLeaseOfKey, resetKeyLease } from "../lease/key_leases.ts";
+import { keyInterval } from "../mvcc/key_interval.ts";
 import { type MvccReason, NO_LEASE } from "../mvcc/results.ts";
 import type { TxnExtension } from "../mvcc/txn.ts";
 import type { WriteTxn } from "../mvcc/write_txn.ts";
@@ -53,6 +54,11 @@ export class ExtendedOperations implements TxnExtension {
 
   check(op: ExtendedOp, isDeleted: (key: Uint8Array) => boolean): MvccReason | null {
     const { store, leases } = this.#state;
+    if (op.requestCount !== undefined) {
+      const { key, rangeEnd, count } = op.requestCount;
+      const interval = keyInterval(key, rangeEnd);
+      return count === (interval ? store.tree.countAlive(interval) : 0) ? null : "count differs";
+    }
     const { key, ttl } = requestOf(op);
     if (op.requestIncrement !== undefined) {
       const previous = isDeleted(key) ? null : store.get(key);
@@ -69,7 +75,8 @@ export class ExtendedOperations implements TxnExtension {
   }
 
   run(op: ExtendedOp, txn: WriteTxn): ExtendedResponseOp {
-    const { requestExpiringPut, requestIncrement } = op;
+    const { requestExpiringPut, requestIncrement, requestCount } = op;
+    if (requestCount !== undefined) return {};
     const { key, ttl } = requestOf(op);
     if (requestExpiringPut !== undefined) {
       const prevKv = requestExpiringPut.prevKv ? txn.get(key) : null;

@@ -76,7 +76,7 @@ export function operationOf({ kind, body }: Command): RequestOp | null {
   if (kind === CommandKind.DeleteRange) {
     return { requestDeleteRange: decode(DeleteRangeRequest, body) };
   }
-  if (kind !== CommandKind.ExtendedTxn) return null;
+  if (kind !== CommandKind.ExtendedTxn && kind !== CommandKind.CountingTxn) return null;
   return { requestTxn: outlineOfTxn(decode(ExtendedTxnRequest, body)) };
 }
 

@@ -5,7 +5,7 @@
  * members, alarms and users, and deduplicates retried batches. `command_runner.ts` runs each
  * request once, and `apply_command.ts` dispatches each command kind. `auth/` holds users and
  * permissions, `databases/` implements Deno KV writes, `etcd_file/` converts to and from etcd's
- * snapshot format, and `paged/` keeps a machine's data in pages.
+ * snapshot format, `journal/` records changes, and `paged/` keeps a machine's data in pages.
  *
  * @module
  */
@@ -30,12 +30,14 @@ import {
   decodeStamp,
 } from "../../proto/command.ts";
 import { Login } from "../../proto/login.ts";
+import type { ChangeStamp } from "../../proto/stamp.ts";
 import { KnownDatabases } from "./databases/known_databases.ts";
 import { hasDatabases } from "./databases/layout.ts";
 import { AlarmTable } from "./alarms.ts";
 import { AuthTable } from "./auth/auth_table.ts";
 import { CommandRunner } from "./command_runner.ts";
 import { type IdentityBounds, IdentityTable } from "./identity_table.ts";
+import { JournalTable } from "./journal/journal_table.ts";
 import { largeLeaseOf, revocableInBulk, type RevocableLeases } from "./large_revocation.ts";
 import { LOOK_AHEAD_COMMANDS, lookAhead } from "./look_ahead.ts";
 import {
@@ -120,6 +122,8 @@ export class Machine {
   readonly alarms: AlarmTable = new AlarmTable();
   /** Users, roles and permissions. */
   readonly auth: AuthTable;
+  /** The journals of changes. */
+  readonly journals: JournalTable;
   /** The backups that are being sent. They are local, and no part of the replicated state. */
   readonly backups: OpenBackups;
 
@@ -151,7 +155,8 @@ export class Machine {
     this.leases = leases;
     this.auth = new AuthTable(this.leases, () => hasDatabases(this.store));
     this.watches = new WatchHub(this.store, options.watchersAtOnceMax);
-    const { store, members, alarms, auth } = this;
+    this.journals = new JournalTable(this.store);
+    const { store, members, alarms, auth, journals } = this;
     const leaseExists = (lease: LeaseId) => leases.has(lease);
     const level = start?.level ?? LEVEL_FIRST;
     const databases = new KnownDatabases(store);
@@ -165,13 +170,23 @@ export class Machine {
       members,
       alarms,
       auth,
+      journals,
       databases,
       leaseExists,
       txnLimits: options.txnLimits,
       prepared: null,
     };
     this.#runner = new CommandRunner(this.#state, this.identities);
-    this.tables = [leases, members, alarms, this.#proposers, this.identities, resumption, auth];
+    this.tables = [
+      leases,
+      members,
+      alarms,
+      this.#proposers,
+      this.identities,
+      resumption,
+      journals,
+      auth,
+    ];
   }
 
   /** The cluster's feature level. Commands of this level or lower may be proposed. */
@@ -257,12 +272,17 @@ export class Machine {
     const duplicate = this.members.wasRemoved(origin) ||
       !this.#proposers.admit(origin, incarnation, number);
     if (!duplicate) {
+      let stamp: ChangeStamp | undefined;
       while (results.length < count) {
         const commands: Command[] = [];
         const countNow = Math.min(count - results.length, LOOK_AHEAD_COMMANDS);
         while (commands.length < countNow) commands.push(decodeCommand(reader));
         lookAhead(this.store, commands);
-        for (const command of commands) results.push(this.#runner.apply(command, origin));
+        for (const command of commands) {
+          // One stamp covers all the expiries of a batch.
+          stamp = this.journals.stamp = command.stamp ?? (stamp?.isExpiry ? stamp : undefined);
+          results.push(this.#runner.apply(command, origin));
+        }
       }
       if (reader.remaining > 0) {
         throw new MalformedBytesError(

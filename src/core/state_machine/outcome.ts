@@ -1,6 +1,7 @@
 import type { AlarmTable } from "./alarms.ts";
 import type { AuthTable } from "./auth/auth_table.ts";
 import type { KnownDatabases } from "./databases/known_databases.ts";
+import type { JournalTable } from "./journal/journal_table.ts";
 import type { LargeRevocation, RevocableLeases } from "./large_revocation.ts";
 import type { MembersTable } from "./members.ts";
 import type { MvccStore } from "../mvcc/store.ts";
@@ -17,6 +18,7 @@ export interface MachineState extends RevocableLeases {
   readonly members: MembersTable;
   readonly alarms: AlarmTable;
   readonly auth: AuthTable;
+  readonly journals: JournalTable;
   readonly databases: KnownDatabases;
   /** Whether a lease exists. The closure is created once, because every put needs it. */
   readonly leaseExists: LeaseExists;

@@ -32,6 +32,9 @@ export type Reason =
   | "root lacks role"
   | "authentication off"
   | "old auth revision"
+  | "invalid journal"
+  | "journals overlap"
+  | "journals too large"
   | "permission denied";
 
 /** The result of one command: a response, or the reason why nothing changed. */

@@ -61,6 +61,10 @@ const REASONS: readonly Reason[] = [
   "not an integer",
   "overflow",
   "invalid ttl",
+  "invalid journal",
+  "journals overlap",
+  "journals too large",
+  "count differs",
 ];
 
 /** Whether results are encoded alike at two feature levels. */

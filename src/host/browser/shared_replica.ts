@@ -11,6 +11,7 @@ import type { MvccStore } from "../../core/mvcc/store.ts";
 import { Login } from "../../proto/login.ts";
 import type { Services } from "../../proto/all_calls.ts";
 import { JOBS } from "../../proto/jobs.ts";
+import { JOURNAL } from "../../proto/journal.ts";
 import { KEYS } from "../../proto/keys.ts";
 import { KV } from "../../proto/kv.ts";
 import { LEASE } from "../../proto/lease.ts";
@@ -31,9 +32,9 @@ type Omitted =
   | "CLOCK"
   | "TOKENS";
 
-/** The calls that tabs may make: keys, jobs, watches and leases, on which all recipes build. */
+/** The calls that tabs may make: keys, jobs, watches, leases and journals. */
 const TAB_CALLS: readonly Rpc[] = Object.values(
-  { KV, KEYS, JOBS, WATCH, LEASE } satisfies Omit<Services, Omitted>,
+  { KV, KEYS, JOBS, WATCH, LEASE, JOURNAL } satisfies Omit<Services, Omitted>,
 ).flatMap(Object.values);
 
 /** All tabs that share a worker have the same user, so they get the replica's own rights. */

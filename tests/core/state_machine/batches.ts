@@ -14,6 +14,7 @@ import {
   stampBatch,
 } from "../../../src/proto/command.ts";
 import { NextRequest } from "../../../src/proto/jobs.ts";
+import { KeepRequest } from "../../../src/proto/journal.ts";
 import { ExtendedTxnRequest } from "../../../src/proto/keys.ts";
 import * as kv from "../../../src/proto/kv.ts";
 import * as lease from "../../../src/proto/lease.ts";
@@ -34,6 +35,7 @@ export const put = command(CommandKind.Put, kv.PutRequest);
 export const deleteRange = command(CommandKind.DeleteRange, kv.DeleteRangeRequest);
 export const txn = command(CommandKind.Txn, kv.TxnRequest);
 export const extendedTxn = command(CommandKind.ExtendedTxn, ExtendedTxnRequest);
+export const keepJournal = command(CommandKind.KeepJournal, KeepRequest);
 export const next = command(CommandKind.Next, NextRequest);
 export const compaction = command(CommandKind.Compaction, kv.CompactionRequest);
 export const leaseGrant = command(CommandKind.LeaseGrant, lease.LeaseGrantRequest);

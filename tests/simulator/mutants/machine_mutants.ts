@@ -95,8 +95,8 @@ export const MACHINE_MUTANTS: readonly Mutant[] = [
   {
     name: "a snapshot omits the proposer table",
     file: "core/state_machine/machine.ts",
-    search: "this.tables = [leases, members, alarms, this.#proposers, this.identities",
-    replace: "this.tables = [leases, members, alarms, this.identities",
+    search: "      this.#proposers,\n      this.identities,",
+    replace: "      this.identities,",
     caughtBy: [
       "core/state_machine/machine_snapshot_test.ts",
       "Machine.restore() restores every part of the machine",

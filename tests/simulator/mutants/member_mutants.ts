@@ -96,8 +96,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
   {
     name: "a finished request's bytes are not released",
     file: "backend/member/proposals.ts",
-    search:
-      "for (const { body } of batch.commands) this.#byteLength -= body.length + COMMAND_OVERHEAD_BYTES;",
+    search: "for (const command of batch.commands) this.#byteLength -= sizeOf(command);",
     replace: "void batch.commands;",
     caughtBy: ["backend/member/proposals_test.ts", "Proposals counts each failed command once"],
   },

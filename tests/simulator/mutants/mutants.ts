@@ -7,6 +7,7 @@ import { ENDURANCE_MUTANTS } from "./endurance_mutants.ts";
 import { GUARD_MUTANTS } from "./guard_mutants.ts";
 import { HABIT_MUTANTS } from "./habit_mutants.ts";
 import { JOB_MUTANTS } from "./job_mutants.ts";
+import { JOURNAL_MUTANTS } from "./journal_mutants.ts";
 import { LOCK_QUEUE_MUTANTS } from "./lock_queue_mutants.ts";
 import { LOCK_MUTANTS } from "./lock_mutants.ts";
 import { LOG_HISTORY_MUTANTS } from "./log_history_mutants.ts";
@@ -53,6 +54,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...WRITE_ORDER_MUTANTS,
   ...STORE_MUTANTS,
   ...JOB_MUTANTS,
+  ...JOURNAL_MUTANTS,
   ...NET_MUTANTS,
   ...SERVERLESS_MUTANTS,
   ...ORDERED_APPEND_MUTANTS,

@@ -5,7 +5,7 @@
 import type { LeaseTime } from "../../backend.ts";
 import type { LeaseId, MemberId } from "../../../base/ids.ts";
 import { LEASE_CLOCK_MS_MAX } from "../../../base/limits.ts";
-import { decodeStamp } from "../../../proto/command.ts";
+import { decodeStamp, stampExpiries } from "../../../proto/command.ts";
 import { ExpiryQueue } from "../../../core/lease/expiry_queue.ts";
 import { expireLeaseCommand } from "../../../core/state_machine/own_commands.ts";
 import type { Machine } from "../../../core/state_machine/machine.ts";
@@ -105,7 +105,7 @@ export class LeaseKeeper {
 
   /** Proposes the expiry of due leases. */
   tick(): void {
-    const { machine, raft, proposeAsLeader } = this.#context;
+    const { machine, raft } = this.#context;
     // Safety: an expiry before the `Resume` command would reuse a revision of the old cluster.
     if (!this.#isOpen || machine.leases.size === 0 || machine.awaitsResume) return;
     const clockMs = this.clockMs();
@@ -119,9 +119,15 @@ export class LeaseKeeper {
     const large = ended.length > 1 && machine.leases.isLarge(ended.at(-1)!)
       ? ended.pop()
       : undefined;
-    proposeAsLeader(ended.map(expireLeaseCommand));
-    if (large !== undefined) proposeAsLeader([expireLeaseCommand(large)]);
+    this.#proposeExpiries(ended);
+    if (large !== undefined) this.#proposeExpiries([large]);
     this.#proposedIndex = raft.lastIndex;
+  }
+
+  #proposeExpiries(ids: readonly LeaseId[]): void {
+    const { machine, wallMs, proposeAsLeader } = this.#context;
+    const commands = ids.map(expireLeaseCommand);
+    proposeAsLeader(machine.journals.needsStamps ? stampExpiries(commands, wallMs()) : commands);
   }
 
   /** A lease's remaining time according to local state. */

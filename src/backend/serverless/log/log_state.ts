@@ -113,7 +113,10 @@ export class LogState {
     if (entry.baseIndex !== undefined) {
       this.#window ??= new ConflictWindow(this.machine, { horizon: this.index, ids: [] });
     }
+    const hadJournal = this.machine.journals.needsStamps;
     const results = this.#applyBatches(entry, timeMs ?? entry.timeMs);
+    // A writer that has missed the first journal must send its commands again, with stamps.
+    if (!hadJournal && this.machine.journals.needsStamps) this.#window?.raiseHorizon(index);
     this.#window?.trim();
     const weightBefore = this.weight;
     this.weight += Math.max(bytes.length, ENTRY_WEIGHT_MIN);

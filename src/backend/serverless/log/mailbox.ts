@@ -62,7 +62,10 @@ export function selectBatches(
     const sharesHistory = batch.baseId === undefined ||
       state.hasApplied(batch.baseIndex, batch.baseId);
     if (isApplied === true) selection.takenMail.push(mail);
-    else if (isApplied === false && sharesHistory) candidates.set(batch.id, { batch, mail });
+    else if (isApplied === false && sharesHistory) {
+      // This instance's batch may have got its stamps since it was posted.
+      candidates.set(batch.id, { batch: batch.id === own?.id ? own : batch, mail });
+    }
   }
   const oldestFirst = [...candidates.values()].sort((a, b) =>
     a.batch.baseIndex - b.batch.baseIndex

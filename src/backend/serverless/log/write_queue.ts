@@ -3,14 +3,15 @@ import { UNCOMMITTED_BYTES_MAX } from "../../../base/limits.ts";
 import { CorruptedPageError } from "../../../core/mvcc/paged/page_format.ts";
 import type { Machine } from "../../../core/state_machine/machine.ts";
 import type { CommandResult } from "../../../core/state_machine/result.ts";
-import type { Command, RequestAttempt } from "../../../proto/command.ts";
+import { type Command, needsStamp, type RequestAttempt } from "../../../proto/command.ts";
+import { callerStamp, stampBytesMax } from "../../../proto/stamp.ts";
 import { MemberError } from "../../errors.ts";
 import type { ArrivedCommand, RetryScreen } from "../../retry_screen.ts";
 import type { Engine } from "../engine.ts";
 import { asRequestError } from "../errors.ts";
 import { encodeCommands, type WaitingBatch } from "../entry.ts";
 
-/** What a command adds to a batch beyond its body, at most. */
+/** What a command adds to a batch beyond its body and its stamp, at most. */
 const COMMAND_OVERHEAD_BYTES = 32;
 /**
  * A batch grows to this size, so that several fit into one entry. A larger request travels alone.
@@ -18,11 +19,23 @@ const COMMAND_OVERHEAD_BYTES = 32;
 const BATCH_BYTES_MAX = 131_072;
 
 /** A command as its caller proposes it. */
-export type QueuedCommand = Command & { readonly identity: RequestAttempt | null };
+export interface QueuedCommand extends Command {
+  readonly identity: RequestAttempt | null;
+  /** The subject of the caller's scoped token, for its stamp. */
+  readonly subject?: string | undefined;
+}
+
+type WaitingCommand = ArrivedCommand & Pick<QueuedCommand, "subject">;
+
+/** What decides the stamps of a batch. */
+export interface StampSource {
+  hasJournal(): boolean;
+  wallMs(): number;
+}
 
 /** A command whose result a caller awaits. */
 interface Proposal {
-  readonly command: ArrivedCommand;
+  readonly command: WaitingCommand;
   readonly deadlineAtMs: number;
   readonly resolve: (result: CommandResult) => void;
   readonly reject: (error: unknown) => void;
@@ -31,15 +44,19 @@ interface Proposal {
 /** An instance's writes: one batch on its way into the log, and the commands queued behind it. */
 export class WriteQueue {
   readonly #retries: RetryScreen;
+  readonly #stamps: StampSource;
   #queued: Proposal[] = [];
   #sent: Proposal[] = [];
-  #batch: WaitingBatch | null = null;
+  #batch: (WaitingBatch & { commands: Uint8Array }) | null = null;
+  /** The commands of that batch, if it was encoded before the store had a journal. */
+  #unstamped: readonly WaitingCommand[] | null = null;
   /** The size of all queued and sent commands. */
   byteLength = 0;
   /** How many commands ended without a result. */
   failedCount = 0;
 
-  constructor(retries: RetryScreen) {
+  constructor(retries: RetryScreen, stamps: StampSource) {
+    this.#stamps = stamps;
     this.#retries = retries;
   }
 
@@ -93,9 +110,27 @@ export class WriteQueue {
         this.#reject(this.#release(this.#queued.splice(0, 1))[0], reason);
       }
     }
-    if (this.#batch !== null || this.#sent.length === 0) return this.#batch;
-    const commands = encodeCommands(this.#retries.screen(this.#sent.map(({ command }) => command)));
-    return this.#batch = { ...describe(), commands };
+    if (this.#batch === null && this.#sent.length > 0) {
+      const commands = this.#encode(this.#retries.screen(this.#sent.map(({ command }) => command)));
+      this.#batch = { ...describe(), commands };
+    } else if (this.#batch !== null && this.#unstamped !== null && this.#stamps.hasJournal()) {
+      // The batch has lost against the entry that created the journal. Both encodings have one id,
+      // so the log applies only one of them.
+      this.#batch.commands = this.#encode(this.#unstamped);
+    }
+    return this.#batch;
+  }
+
+  #encode(commands: readonly WaitingCommand[]): Uint8Array {
+    const hasJournal = this.#stamps.hasJournal();
+    this.#unstamped = hasJournal ? null : commands;
+    return encodeCommands(
+      commands.map((command) =>
+        needsStamp(command.kind, hasJournal)
+          ? { ...command, stamp: callerStamp(this.#stamps.wallMs(), command.subject) }
+          : command
+      ),
+    );
   }
 
   /** Resolves the current batch, which the machine has applied. */
@@ -133,7 +168,7 @@ export class WriteQueue {
   }
 
   #takeSent(): Proposal[] {
-    this.#batch = null;
+    this.#batch = this.#unstamped = null;
     return this.#release(this.#sent.splice(0));
   }
 
@@ -149,6 +184,6 @@ export class WriteQueue {
   }
 }
 
-function sizeOf({ body }: Command): number {
-  return body.length + COMMAND_OVERHEAD_BYTES;
+function sizeOf({ body, subject }: WaitingCommand): number {
+  return body.length + COMMAND_OVERHEAD_BYTES + (subject ? stampBytesMax(subject) : 0);
 }

@@ -23,14 +23,22 @@ const SMALL_DELETE_BYTES_MAX = 65_536;
  */
 export class PageSpace {
   /** The size of the last checkpoint, without its pages. */
-  headerBytes: number;
+  #headerBytes = 0;
+  /** The part of that which journals take. */
+  #savedJournalBytes = 0;
   readonly #machine: PagedMachine;
   readonly #pages: PageStorage;
 
   constructor(machine: PagedMachine, pages: PageStorage, headerBytes: number) {
     this.#machine = machine;
     this.#pages = pages;
-    this.headerBytes = headerBytes;
+    this.noteCheckpoint(headerBytes);
+  }
+
+  /** Call it when the machine's current state has become a checkpoint of this size. */
+  noteCheckpoint(headerBytes: number): void {
+    this.#headerBytes = headerBytes;
+    this.#savedJournalBytes = this.#machine.journals.usedBytes;
   }
 
   /** Whether the next slice of compaction might leave no room for a checkpoint. */
@@ -94,6 +102,9 @@ export class PageSpace {
   }
 
   #hasRoomFor(byteCount: number): boolean {
-    return this.#pages.reserve(this.#machine.dirtyBytes + this.headerBytes + byteCount);
+    const { dirtyBytes, journals } = this.#machine;
+    // A journal grows with deletes too, both in the stored checkpoint and in the next one.
+    const growthBytes = 2 * Math.max(0, journals.budgetBytes - this.#savedJournalBytes);
+    return this.#pages.reserve(dirtyBytes + this.#headerBytes + growthBytes + byteCount);
   }
 }

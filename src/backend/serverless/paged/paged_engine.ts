@@ -141,7 +141,7 @@ export class PagedEngine implements Engine {
   async save(database: SharedDatabase, position: Position, prng: Prng): Promise<number> {
     const keepsUnused = this.#space.canGrow();
     const { published, ...checkpoint } = this.machine.checkpoint({ keepsUnused });
-    this.#space.headerBytes = checkpoint.header.length;
+    this.#space.noteCheckpoint(checkpoint.header.length);
     await saveCheckpoint(database, { ...position, ...checkpoint }, prng, published);
     this.#dirtyBytesMax = null;
     return this.machine.bytesTotal;

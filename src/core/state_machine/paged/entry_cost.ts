@@ -5,6 +5,7 @@ import type { StepBudget } from "../../../base/step_budget.ts";
 import { decode } from "../../../proto/codec.ts";
 import { type Command, CommandKind } from "../../../proto/command.ts";
 import { DatabaseWriteRequest } from "../../../proto/database.ts";
+import { JOURNAL_BYTES_DEFAULT, KeepRequest } from "../../../proto/journal.ts";
 import { NextRequest } from "../../../proto/jobs.ts";
 import type { RangeRequest, RequestOp } from "../../../proto/kv.ts";
 import { LeaseRevokeRequest } from "../../../proto/lease.ts";
@@ -130,6 +131,14 @@ export class EntryCost {
       }
       case CommandKind.LeaseExpire:
         return this.#addRevocation(decode(LeaseRevokeRequest, body).id);
+      case CommandKind.KeepJournal: {
+        const { erase, budgetBytes } = decode(KeepRequest, body);
+        if (erase) return;
+        this.grows = true;
+        // `PageSpace` sets this much aside from then on.
+        this.#addedBytes += 2 * (budgetBytes || JOURNAL_BYTES_DEFAULT);
+        return;
+      }
       // A full store must still compact, and keep its leases alive.
       case CommandKind.Compaction:
       case CommandKind.LeaseRenew:

@@ -28,6 +28,7 @@ import {
   openHeader,
   PART_NAME,
   restoreTables,
+  type SnapshotPart,
   writeHeader,
 } from "../machine_snapshot.ts";
 import type { SnapshotOrigin } from "../snapshot_file.ts";
@@ -290,7 +291,7 @@ export class PagedMachine extends Machine implements Freezer {
   /** Freezes the current state for a backup. Until its `release`, replaced pages are not reused. */
   beginBackup(origin: SnapshotOrigin): PagedBackup {
     const { state, release } = this.#freeze();
-    return this.#backupOf(contentOf(state), state, origin, release);
+    return this.#backupOf(contentOf(state), state, this.tables.slice(1), origin, release);
   }
 
   /**
@@ -304,12 +305,16 @@ export class PagedMachine extends Machine implements Freezer {
     const salvage = new PagedSalvage(parts, leases);
     // A watch may start at the compact revision, so that must be one without events.
     const start = { revision: revision + 1, compactRevision: revision + 1 };
-    return { salvage, revision, backup: this.#backupOf(salvage, start, origin, release) };
+    // Safety: no journal has recorded the loss of keys, so none can rebuild an earlier state.
+    const restarted = this.journals.restartedAt(start.revision);
+    const tables = this.tables.slice(1).map((it) => it === this.journals ? restarted : it);
+    return { salvage, revision, backup: this.#backupOf(salvage, start, tables, origin, release) };
   }
 
   #backupOf(
     content: BackupContent,
     { revision, compactRevision }: Pick<PagedState, "revision" | "compactRevision">,
+    parts: readonly Pick<SnapshotPart, "snapshot">[],
     origin: SnapshotOrigin,
     release: () => void,
   ): PagedBackup {
@@ -317,7 +322,7 @@ export class PagedMachine extends Machine implements Freezer {
     // backup.
     const level = unpagedLevel(this.level);
     const tables = new ByteWriter(1_024);
-    for (const table of this.tables.slice(1)) table.snapshot(tables, level, true);
+    for (const part of parts) part.snapshot(tables, level, true);
     const state = { content, leaseClockMs: this.leases.clockMs, level, revision, compactRevision };
     return new PagedBackup({ ...state, tables: tables.view() }, origin, release);
   }

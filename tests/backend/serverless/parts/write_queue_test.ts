@@ -6,7 +6,8 @@ import { CommandKind } from "../../../../src/proto/command.ts";
 import { settle, track } from "../../../support/virtual_time.ts";
 
 function setUp() {
-  const queue = new WriteQueue(new RetryScreen(new Machine().identities, () => 0, () => 0));
+  const retries = new RetryScreen(new Machine().identities, () => 0, () => 0);
+  const queue = new WriteQueue(retries, { hasJournal: () => false, wallMs: () => 0 });
   const add = (byteLength: number, deadlineAtMs = Infinity) =>
     track(
       queue.add(

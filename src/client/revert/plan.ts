@@ -1,0 +1,202 @@
+/** Finds what a revert must write, from the store's history or else from a journal. */
+import { compareBytes, equalBytes } from "../../base/bytes.ts";
+import { REQUEST_BYTES_LIMIT } from "../../base/limits.ts";
+import { JOURNAL, type PastResponse } from "../../proto/journal.ts";
+import type { KvorumClient, WaitOptions } from "../client.ts";
+import { CompactedError, KvorumError } from "../errors.ts";
+import { dateOf, noJournalError, toRecordedChange } from "../journal/list_changes.ts";
+import { callKeys } from "../kv/extended_txn.ts";
+import { type KeyRange, toInterval } from "../kv/key_range.ts";
+import type { KeyValue } from "../kv/key_value.ts";
+
+/** The operations and comparisons that one transaction holds under a server's default limits. */
+export const REVERT_STEPS_MAX = 4_096;
+
+/** A key that differs between the present and a revert's target. */
+export interface RevertedKey {
+  /** The key's bytes. */
+  readonly key: Uint8Array;
+  /** The key decoded as UTF-8. */
+  readonly name: string;
+  /** Its version before the revert, or null if it did not exist. */
+  readonly before: KeyValue | null;
+  /** Its version at the target, or null if it did not exist then. */
+  readonly after: KeyValue | null;
+}
+
+/** The difference between a range at one revision and at a revert's target. */
+export class RevertPlan {
+  /** The revision at which the present was read. */
+  readonly revision: number;
+  /** The target revision. */
+  readonly to: number;
+  readonly put: RevertedKey[] = [];
+  readonly deleted: RevertedKey[] = [];
+  readonly skipped: RevertedKey[] = [];
+  /** The keys in the range. */
+  keyCount = 0;
+  /**
+   * The keys that the revert does not write, but would if they were deleted. It ends once it has
+   * more than a transaction can compare.
+   */
+  readonly relied: Uint8Array[] = [];
+  #putBytes = 0;
+
+  constructor(revision: number, to: number) {
+    this.revision = revision;
+    this.to = to;
+  }
+
+  /** How many keys the revert writes. */
+  get writeCount(): number {
+    return this.put.length + this.deleted.length;
+  }
+
+  /** @throws {KvorumError} as soon as the revert is too large, which bounds its memory */
+  add(before: KeyValue | null, after: KeyValue | null): void {
+    const known = before ?? after;
+    if (known === null) return;
+    if (before !== null) this.keyCount++;
+    const isSame = before !== null && after !== null && equalBytes(before.value, after.value);
+    // Safety: a lease belongs to its holder, so restoring its key could give a lock two holders.
+    const isLeased = !!before?.lease || !!after?.lease;
+    const isRelied = (isSame || isLeased) && before !== null && after?.lease === 0n;
+    if (isRelied && this.relied.length <= REVERT_STEPS_MAX) this.relied.push(known.key.slice());
+    if (isSame) return;
+    const list = isLeased ? this.skipped : after === null ? this.deleted : this.put;
+    list.push({ key: known.key, name: known.name, before, after });
+    if (!isLeased) this.#putBytes += after?.value.length ?? 0;
+    if (this.writeCount > REVERT_STEPS_MAX) {
+      throw tooLargeError(`it would change more than ${REVERT_STEPS_MAX} keys`);
+    }
+    if (this.#putBytes > REQUEST_BYTES_LIMIT) throw tooLargeError("its values exceed a request");
+  }
+}
+
+/** The error for a revert that does not fit one transaction. */
+export function tooLargeError(reason: string, cause?: unknown): KvorumError {
+  return new KvorumError(
+    "INVALID_ARGUMENT",
+    `the revert is too large for one transaction, so nothing was changed: ${reason}. Revert ` +
+      'smaller ranges, or use "kvorum export --rev" and "kvorum import"',
+    { cause },
+  );
+}
+
+/**
+ * Compares a range with its state at a revision or a time.
+ * @returns null if a compaction has overtaken the read of the present
+ */
+export async function planRevert(
+  client: KvorumClient,
+  range: KeyRange,
+  to: number | Date,
+  wait: WaitOptions,
+): Promise<RevertPlan | null> {
+  const byHistory = typeof to === "number" ? await planByHistory(client, range, to, wait) : null;
+  if (byHistory !== null) return byHistory;
+  const past = await readPast(client, range, to, wait);
+  if (past?.isComplete) return await planByJournal(client, range, past, wait);
+  if (typeof to === "number") throw unknownTargetError(past);
+  if (past === null) throw noJournalError();
+  // The journal knows the time of a revision that was too large, and the history its values.
+  const plan = past.revision === 0 ? null : await planByHistory(client, range, past.revision, wait);
+  if (plan === null) throw unknownTargetError(past);
+  return plan;
+}
+
+/** Returns null if no journal covers the range, as on etcd and on older releases. */
+async function readPast(
+  client: KvorumClient,
+  range: KeyRange,
+  to: number | Date,
+  wait: WaitOptions,
+): Promise<PastResponse | null> {
+  const target = typeof to === "number" ? { revision: to, atMs: 0 } : { revision: 0, atMs: +to };
+  try {
+    const past = await callKeys(client, JOURNAL.Past, { ...toInterval(range), ...target }, wait);
+    return past.reach === undefined ? null : past;
+  } catch (error) {
+    if (error instanceof KvorumError && error.code === "UNIMPLEMENTED") return null;
+    throw error;
+  }
+}
+
+function unknownTargetError(past: PastResponse | null): CompactedError {
+  const { since = 0, sinceMs = 0 } = past?.reach ?? {};
+  const time = dateOf(sinceMs)?.toISOString();
+  const limit = `the journal is complete since revision ${since}${time ? ` (${time})` : ""}`;
+  const isSkipped = past !== null && past.revision >= since;
+  const reason = past === null
+    ? "its history has been compacted, and no journal covers the whole range"
+    : isSkipped
+    ? "a restore has skipped that revision"
+    : past.revision === 0
+    ? `the journal cannot tell the revision of that time; ${limit}`
+    : `its history has been compacted, and ${limit}`;
+  const message = `the target is no longer known in full, so nothing was changed: ${reason}`;
+  return Object.assign(new CompactedError(since), { message });
+}
+
+/** Returns null if the history has been compacted. */
+async function planByHistory(
+  client: KvorumClient,
+  range: KeyRange,
+  to: number,
+  wait: WaitOptions,
+): Promise<RevertPlan | null> {
+  const { revision } = await client.range(range, { ...wait, limit: 1, keysOnly: true });
+  const plan = new RevertPlan(revision, to);
+  const past = client.entries(range, { ...wait, revision: to });
+  return await unlessCompacted(plan, async () => {
+    for await (const [now, then] of joined(client.entries(range, { ...wait, revision }), past)) {
+      plan.add(now, then);
+    }
+  });
+}
+
+async function planByJournal(
+  client: KvorumClient,
+  range: KeyRange,
+  { header, revision: to, changes }: PastResponse,
+  wait: WaitOptions,
+): Promise<RevertPlan | null> {
+  const plan = new RevertPlan(header!.revision, to);
+  const present = client.entries(range, { ...wait, revision: plan.revision });
+  return await unlessCompacted(plan, async () => {
+    for await (const [now, change] of joined(present, changes.map(toRecordedChange).values())) {
+      plan.add(now, change === null ? now : change.before);
+    }
+  });
+}
+
+async function unlessCompacted<T>(result: T, read: () => Promise<void>): Promise<T | null> {
+  try {
+    await read();
+    return result;
+  } catch (error) {
+    if (error instanceof CompactedError) return null;
+    throw error;
+  }
+}
+
+/** Pairs the items of two sources by key. Both must be in key order. */
+async function* joined<T extends { readonly key: Uint8Array }>(
+  present: AsyncIterable<KeyValue>,
+  past: AsyncIterator<T> | Iterator<T>,
+): AsyncGenerator<[KeyValue | null, T | null]> {
+  try {
+    let next = await past.next();
+    for await (const kv of present) {
+      for (; !next.done && compareBytes(next.value.key, kv.key) < 0; next = await past.next()) {
+        yield [null, next.value];
+      }
+      const isPaired = !next.done && equalBytes(next.value.key, kv.key);
+      yield [kv, isPaired ? next.value : null];
+      if (isPaired) next = await past.next();
+    }
+    for (; !next.done; next = await past.next()) yield [null, next.value];
+  } finally {
+    await past.return?.();
+  }
+}
