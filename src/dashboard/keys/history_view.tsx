@@ -4,6 +4,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { changesOf, type KeyChange } from "../../client/browse/key_history.ts";
 import { CompactedError, type KeyValue } from "../../client/mod.ts";
 import { Diff } from "../editor/editor.tsx";
+import { Author } from "../journal/author.tsx";
 import { useAttempt } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import type { KeyContext } from "./key_context.ts";
@@ -105,7 +106,8 @@ export function HistoryView(
             {change.kv === null
               ? (
                 <p>
-                  Revision {change.revision} <em>deleted</em>
+                  Revision {change.revision} <em>{change.isExpiry ? "expired" : "deleted"}</em>
+                  <Author {...change} />
                 </p>
               )
               : (
@@ -114,7 +116,8 @@ export function HistoryView(
                   aria-expanded={change === chosen}
                   onClick={() => setChosen(change === chosen ? null : change)}
                 >
-                  Revision {change.revision} <small>{previewOf(change.kv.value)}</small>
+                  Revision {change.revision} <Author {...change} />{" "}
+                  <small>{previewOf(change.kv.value)}</small>
                 </button>
               )}
             {change === chosen && change.kv !== null && details(change, change.kv, changes[i + 1])}

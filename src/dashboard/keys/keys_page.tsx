@@ -1,6 +1,6 @@
 /**
- * The Keys page: a tree or a search on the left, and a key or the event feed on the right. The
- * address holds `prefix`, `separator`, `search`, `in`, `key` and `view`, with keys as `key_text.ts`
+ * The Keys page: a tree or a search on the left, and a key, the event feed or a journal on the
+ * right. The address holds `prefix`, `separator`, `search`, `in`, `key` and `view`, with keys as `key_text.ts`
  * writes them.
  */
 import type { ComponentChildren, VNode } from "preact";
@@ -8,6 +8,7 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { EMPTY_BYTES, latin1 } from "../../base/bytes.ts";
 import type { PageProps } from "../page_props.ts";
 import { folderOf } from "../../client/browse/list_folder.ts";
+import { ChangesPane } from "../journal/changes_pane.tsx";
 import { editableRanges, rangeText, readableRanges } from "../session/permitted_ranges.ts";
 import { submitHandler } from "../ui/forms.ts";
 import { useQuery } from "../ui/hooks.ts";
@@ -89,6 +90,8 @@ export function KeysPage({ client, principal, params, drafts }: PageProps): VNod
     ? <NewKeyPane context={context} />
     : view === "events"
     ? <EventFeed key={params.prefix} context={context} />
+    : view === "changes"
+    ? <ChangesPane key={params.prefix} context={context} />
     : null;
   const OpenDialog = dialog && DIALOGS[dialog];
   const dialogButton = (name: keyof typeof DIALOGS, label: string, style?: string) => (
@@ -115,6 +118,7 @@ export function KeysPage({ client, principal, params, drafts }: PageProps): VNod
           <a class="button" href={context.hrefWith({ key: undefined, view: "events" })}>
             Live events
           </a>
+          <a class="button" href={context.hrefWith({ key: undefined, view: "changes" })}>Journal</a>
           {dialogButton("export", "Export")}
           {mayEdit && dialogButton("import", "Import")}
           {mayEdit && prefix.length > 0 && dialogButton("rename", "Rename folder")}
