@@ -82,7 +82,7 @@ Deno.test("The dashboard shows and undoes changes", { ignore: lacks("chromium") 
 
   await t.step("shows the authors in a key's history", async () => {
     await page.goto(`${clientUrl}/#keys?key=flags/web/checkout&view=history`);
-    await button(/Revision \d+ .* by ann/).waitFor();
+    await button(/Revision \d+.* by ann/).waitFor();
     await check("journal_key");
   });
 

@@ -11,8 +11,7 @@ export function Author({ at, by }: Pick<RecordedChange, "at" | "by">): VNode | n
   if (at === null) return null;
   return (
     <span class="author">
-      <Time at={at} />
-      {by !== "" && (
+      <Time at={at} /> {by !== "" && (
         <>
           by <bdi>{by}</bdi>
         </>

@@ -91,7 +91,7 @@ function ChangeList({ context, range, listing: { changes } }: ChangeListProps): 
   return (
     <>
       {changes.length === 0 && <p class="hint">No changes are recorded yet.</p>}
-      <ol class="history changes" aria-label="Changes">
+      <ol class="history" aria-label="Changes">
         {changes.slice(0, SHOWN_CHANGES_MAX).map((change) => {
           const id = `${change.revision} ${latin1(change.key)}`;
           return (
@@ -147,9 +147,11 @@ function Summary({ change }: { readonly change: RecordedChange }): VNode {
         <span class="key-name">{cause === "too large" ? keys : keyToText(key)}</span> {action}{" "}
         {after !== null && <small>{previewOf(after.value)}</small>}
       </span>
-      <small>
-        Revision {revision} <Author {...change} />
-      </small>
+      <span class="author">
+        Revision {revision}
+        {change.at && ", "}
+        <Author {...change} />
+      </span>
     </span>
   );
 }

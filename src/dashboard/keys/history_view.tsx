@@ -116,8 +116,12 @@ export function HistoryView(
                   aria-expanded={change === chosen}
                   onClick={() => setChosen(change === chosen ? null : change)}
                 >
-                  Revision {change.revision} <Author {...change} />{" "}
-                  <small>{previewOf(change.kv.value)}</small>
+                  <span class="summary">
+                    <span>
+                      Revision {change.revision} <small>{previewOf(change.kv.value)}</small>
+                    </span>
+                    <Author {...change} />
+                  </span>
                 </button>
               )}
             {change === chosen && change.kv !== null && details(change, change.kv, changes[i + 1])}

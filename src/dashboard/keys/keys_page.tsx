@@ -1,7 +1,7 @@
 /**
  * The Keys page: a tree or a search on the left, and a key, the event feed or a journal on the
- * right. The address holds `prefix`, `separator`, `search`, `in`, `key` and `view`, with keys as `key_text.ts`
- * writes them.
+ * right. The address holds `prefix`, `separator`, `search`, `in`, `key` and `view`, with keys as
+ * `key_text.ts` writes them.
  */
 import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
