@@ -2,7 +2,16 @@
  * Counts what Cloudflare bills for each use of a store. Every use has a new client, as a request
  * has.
  */
-import { compare, defragment, lock, namespaced, op, Queue, rateLimit } from "@kvorum/kvorum";
+import {
+  compare,
+  defragment,
+  keepChanges,
+  lock,
+  namespaced,
+  op,
+  Queue,
+  rateLimit,
+} from "@kvorum/kvorum";
 import { connectObject, KvorumObject } from "@kvorum/kvorum/cloudflare";
 
 /** By object ID. Reading them wakes nothing. */
@@ -108,6 +117,15 @@ const ACTIONS = {
     if (leavesCursorOpen) await stub.leaveCursorOpen();
     await defragment(client);
     return await stub.logLength();
+  },
+  /** Overwrites keys until their journal of `bytes` is full. */
+  async fillJournal(stub, { bytes }) {
+    const client = connectObject(stub);
+    await keepChanges(client, "key/", { bytes });
+    for (let n = 0; n * 100 * 100 < bytes; n++) {
+      const puts = Array.from({ length: 100 }, (_, i) => op.put(`key/f${i}`, `${n}`.padEnd(100)));
+      await client.txn().do(...puts).commit();
+    }
   },
   leaseCount: async (stub) => (await connectObject(stub).leases.list()).length,
   keys: async (stub) =>
