@@ -39,6 +39,7 @@ const FIELDS: Readonly<Record<string, object>> = {
   "Journal/Changes": { key: KEY },
   "Journal/Past": { key: KEY, revision: 1 },
   "Jobs/Next": { queue: KEY },
+  "Jobs/NextOwn": { queue: KEY },
   "Jobs/Wait": { queue: ELECTED },
   "Watch/Watch": { createRequest: create(WatchCreateRequest, { key: KEY }) },
   "Feed/Follow": { openRequest: create(FeedOpenRequest) },
@@ -154,6 +155,7 @@ async function walk(open: Open, user: string | null): Promise<Map<string, string
     await member.services.kv.put(put, member.as("root"));
     if (name.startsWith("Jobs/")) {
       await raiseTo6(member);
+      await member.reachLevel(7);
       const item = create(PutRequest, { key: encodeUtf8(`b/${"1".repeat(19)}`) });
       await member.services.kv.put(item, member.as("root"));
     }
