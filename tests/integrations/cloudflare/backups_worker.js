@@ -1,12 +1,7 @@
 /** Backs up a Durable Object of the guide, and a store that each request opens, to buckets. */
+import { op, status } from "@kvorum/kvorum";
 import { bucketBackups } from "@kvorum/kvorum/backups/bucket";
-import {
-  connectObject,
-  KvorumObject,
-  op,
-  restoreObject,
-  status,
-} from "@kvorum/kvorum/cloudflare/slim";
+import { connectObject, KvorumObject, restoreObject } from "@kvorum/kvorum/cloudflare/slim";
 import { openStore, restoreStore } from "@kvorum/kvorum/serverless";
 import { bucketDatabase } from "@kvorum/kvorum/serverless/bucket";
 import { BackedUpStore, restore } from "./guide.js";
