@@ -111,20 +111,24 @@ Deno.test("programs with the installed package back up to SeaweedFS", {
     });
   }
 
-  await t.step("a bucket with Object Lock gets one upload per interval, and restores", async () => {
-    await s3.createLockedBucket("locked");
-    const locked = bucketBackups("s3://locked/prod", options);
-    using kv = await Deno.openKv(":memory:");
-    {
-      await using store = await openStore({ kv });
-      await store.client.put("greeting", "hello");
-    }
-    for (let start = 0; start < 3; start++) {
-      await using store = await openStore({ kv, backup: locked });
-      assertEquals(await store.backUpIfDue() !== null, start === 0);
-    }
-    await restoreStore(await locked.read(), { kv, name: "restored" });
-    await using restored = await openStore({ kv, name: "restored" });
-    assert(await restored.client.get("greeting"));
-  });
+  await s3.createLockedBucket("object-lock");
+  await s3.createBucketWithoutDeletes("no-deletes");
+  for (const [bucket, noteCount] of [["object-lock", 0], ["no-deletes", 1]]) {
+    await t.step(`the bucket ${bucket} gets one upload per interval, and restores`, async () => {
+      const locked = bucketBackups(`s3://${bucket}/prod`, options);
+      using kv = await Deno.openKv(":memory:");
+      {
+        await using store = await openStore({ kv });
+        await store.client.put("greeting", "hello");
+      }
+      for (let start = 0; start < 3; start++) {
+        await using store = await openStore({ kv, backup: locked });
+        assertEquals(await store.backUpIfDue() !== null, start === 0);
+        assertEquals((await status(store.client)).backup.notes.length, noteCount);
+      }
+      await restoreStore(await locked.read(), { kv, name: "restored" });
+      await using restored = await openStore({ kv, name: "restored" });
+      assert(await restored.client.get("greeting"));
+    });
+  }
 });

@@ -18,7 +18,7 @@ export class Seaweedfs implements AsyncDisposable {
 
   private constructor() {
     const directory = this.#directory;
-    const identity = ({ accessKeyId: name, secretAccessKey: secretKey }, actions) => (
+    const identity = ({ accessKeyId: name, secretAccessKey: secretKey }: typeof KEYS, actions: string[]) => (
       { name, credentials: [{ accessKey: name, secretKey }], actions }
     );
     const identities = [
@@ -60,7 +60,7 @@ export class Seaweedfs implements AsyncDisposable {
   static async start(): Promise<Seaweedfs> {
     await using resources = new AsyncDisposableStack();
     const server = resources.use(new Seaweedfs());
-    const succeeds = (path, body) =>
+    const succeeds = (path: string, body?: string) =>
       server.send("PUT", path, body).then(({ ok }) => ok, () => false);
     await until(() => succeeds(BUCKET));
     await until(() => succeeds(`${BUCKET}/ready`, "ready"));
@@ -79,7 +79,7 @@ export class Seaweedfs implements AsyncDisposable {
   }
 
   async send(method: string, path: string, body?: string): Promise<{ ok: boolean; text: string }> {
-    const response = await this.#client.fetch(`${this.endpoint}/${path}`, { method, body });
+    const response = await this.#client.fetch(`${this.endpoint}/${path}`, { method, body: body ?? null });
     return { ok: response.ok, text: await response.text() };
   }
 
@@ -99,6 +99,18 @@ export class Seaweedfs implements AsyncDisposable {
         "</Rule></ObjectLockConfiguration>",
     );
     assert(ok, text);
+  }
+
+  /** Creates a bucket whose policy refuses every delete, as a lock of R2 or Google Cloud does. */
+  async createBucketWithoutDeletes(name: string): Promise<void> {
+    const Resource = `arn:aws:s3:::${name}/*`;
+    const Statement = [{ Effect: "Deny", Principal: "*", Action: "s3:DeleteObject", Resource }];
+    const policy = JSON.stringify({ Version: "2012-10-17", Statement });
+    for (const [path, body] of [[name], [`${name}?policy`, policy]]) {
+      const { ok, text } = await this.send("PUT", path, body);
+      assert(ok, text);
+    }
+    await until(async () => !(await this.send("DELETE", `${name}/missing`)).ok);
   }
 
   /** Deletes the objects below a prefix. */

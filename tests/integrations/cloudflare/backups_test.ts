@@ -66,7 +66,7 @@ Deno.test("backups in workerd", { ignore: lacks("weed") || runtimesIgnored }, as
 
   await t.step("a failure rejects the call, and is in the status after a reset", async () => {
     const { error, problems } = await call("fail");
-    assertMatch(error, /Cannot back up to s3:\/\/missing: the bucket does not exist/);
-    assertMatch(problems.join(), /cannot back up, .*the bucket does not exist/);
+    assertMatch(error, /Cannot back up to s3:\S+: the secret key is wrong/);
+    assertMatch(problems.join(), /cannot back up, .*the secret key is wrong/);
   });
 });

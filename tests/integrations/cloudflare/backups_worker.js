@@ -24,10 +24,11 @@ export class Frequent extends KvorumObject {
   }
 }
 
-/** Its bucket does not exist. */
+/** Its secret key is wrong. */
 export class Failing extends KvorumObject {
   constructor(state, env) {
-    super(state, env, { backup: s3BackupsOf({ ...env, S3_URL: "s3://missing" }), onEvent() {} });
+    const credentials = { ...JSON.parse(env.KEYS), secretAccessKey: "wrong" };
+    super(state, env, { backup: s3BackupsOf(env, { credentials }), onEvent() {} });
   }
 
   reset() {

@@ -1,12 +1,14 @@
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { snapshot } from "../../../src/client/mod.ts";
 import { ctl } from "../../../src/server/cli/ctl.ts";
 import { MEMBERS_PATH, respondWithoutData } from "../../../src/host/membership/member_list.ts";
+import { directoryBackups } from "../../../src/server/serve/backups/mod.ts";
 import { serve } from "../../../src/server/serve/serve.ts";
 import { TestCluster } from "../../../src/testing/mod.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
-import { FakeTerminal } from "../cli/fake_terminal.ts";
+import { until } from "../../support/until.ts";
+import { CliRunner, FakeTerminal } from "../cli/fake_terminal.ts";
 
 const CASES: [how: string, flags: (port: number) => string[]][] = [
   ["requests the member list", (port) => [
@@ -71,4 +73,26 @@ Deno.test("serve() tells its peers that it was restored while it still checks th
   );
   assertEquals(await serve(flags, () => undefined, stop.signal), 0);
   assertStringIncludes(response, '"has_writes":true');
+});
+
+Deno.test("serve() takes the option backup, and doctor notes that it shares the data's disk", async () => {
+  const dir = tempDirectory();
+  const stop = new AbortController();
+  const [peerUrl, clientUrl] = freePorts(2).map((port) => `http://127.0.0.1:${port}`);
+  const args = [
+    ...["--data-dir", `${dir}/data`, "--log-outputs", `${dir}/log`],
+    ...["--listen-peer-urls", peerUrl, "--listen-client-urls", clientUrl],
+  ];
+  const backup = directoryBackups(tempDirectory());
+  const start = (...flags) => serve([...args, ...flags], () => undefined, stop.signal, { backup });
+  await assertRejects(() => start("--backup", dir), Error, "not both");
+  const exited = start();
+  try {
+    await until(async () => (await backup.list()).length === 1);
+    const text = await new CliRunner(clientUrl).succeeds("doctor --command-timeout=60s");
+    assertStringIncludes(text, "Note: Backups share a file system with the data");
+  } finally {
+    stop.abort();
+    await exited;
+  }
 });
