@@ -84,6 +84,10 @@ export const ERROR_TABLE = {
     'kvorum: the store is below feature level 7; raise it with "kvorum level raise 7"',
   ],
   "count differs": [GrpcCode.OUT_OF_RANGE, "kvorum: the range has another number of keys"],
+  "invalid numbering": [
+    GrpcCode.INVALID_ARGUMENT,
+    "kvorum: the numbering of a transaction does not match its puts",
+  ],
   "invalid journal": [
     GrpcCode.INVALID_ARGUMENT,
     `kvorum: a journal needs a prefix of 1 to ${JOURNAL_PREFIX_BYTES_MAX} bytes, and a budget of ` +

@@ -6,6 +6,7 @@ import { mergeField, readMessage, writeField } from "./codec.ts";
 import { writeBytes, writeId, writeNumber } from "./fast_codecs.ts";
 import { HEADER, type ResponseHeader } from "./header.ts";
 import { KeyValue, readKeyValue } from "./key_value.ts";
+import { Numbering } from "./numbering.ts";
 import { QueueRead, QueueState } from "./queue_read.ts";
 import { RangePage } from "./range_page.ts";
 import { RangeSample } from "./job_sample.ts";
@@ -241,11 +242,14 @@ export interface TxnRequest {
   compare: Compare[];
   success: RequestOp[];
   failure: RequestOp[];
+  /** Not in etcd: lets the store choose a number in the puts of `success`. */
+  numbering?: Numbering;
 }
 export const TxnRequest: MessageSchema<TxnRequest> = new MessageSchema<TxnRequest>({
   compare: repeated(message(1, () => Compare)),
   success: repeated(message(2, () => RequestOp)),
   failure: repeated(message(3, () => RequestOp)),
+  numbering: message(100, () => Numbering),
 }, { zero: zeroTxn });
 
 /** The response to {@linkcode TxnRequest}. */

@@ -43,8 +43,10 @@ export class KeysService {
     this.#kv.checkTxn(outline, context);
     const reason = checkTtls(request);
     if (reason !== null) throw rpcError(reason);
-    const kind = requiresCount(request) ? CommandKind.CountingTxn : CommandKind.ExtendedTxn;
-    if (kind === CommandKind.CountingTxn) await this.#requireCountingLevel(context);
+    const counts = requiresCount(request);
+    if (counts) await this.#requireCountingLevel(context);
+    const isCounting = counts || this.#kv.appliesNumbering(request);
+    const kind = isCounting ? CommandKind.CountingTxn : CommandKind.ExtendedTxn;
     if (this.#backend.machine.level < COUNTERS_LEVEL) await this.#admitFirstUse(request, context);
     // The minimum TTL of leases lets a renewal outlast an election. A key's own TTL has no
     // renewals.

@@ -27,7 +27,14 @@ import { KeepRequest, KeepResponse } from "../../proto/journal.ts";
 import { ExtendedTxnRequest, ExtendedTxnResponse } from "../../proto/keys.ts";
 import { Empty } from "../../proto/rpc.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
-import { mayDeleteRange, mayExtendedTxn, mayNext, mayPut, mayTxn } from "./auth/access.ts";
+import {
+  mayCountingTxn,
+  mayDeleteRange,
+  mayExtendedTxn,
+  mayNext,
+  mayPut,
+  mayTxn,
+} from "./auth/access.ts";
 import {
   applyAuth,
   applyAuthDisable,
@@ -170,7 +177,7 @@ const HANDLERS: Readonly<Record<CommandKind, Handler>> = {
     ExtendedTxnRequest,
     applyCountingTxn,
     ExtendedTxnResponse,
-    mayExtendedTxn,
+    mayCountingTxn,
   ),
 };
 

@@ -14,6 +14,7 @@ import type {
 import { type ExtendedTxnRequest, outlineOfTxn, requiresCount } from "../../proto/keys.ts";
 import { checkTtls, ExtendedOperations } from "./extended_operations.ts";
 import { deleteRangeResponse, putResponse, txnResponse } from "./kv_response.ts";
+import { renumber } from "./numbering.ts";
 import type { MachineState, Outcome } from "./outcome.ts";
 import { PartialResponse, type PendingRange } from "./result.ts";
 import { AlarmType } from "../../proto/maintenance.ts";
@@ -46,11 +47,15 @@ export function applyTxn(state: MachineState, request: TxnRequest): Outcome {
 /** Applies a transaction that may have expiring puts, increments and touches. */
 export function applyExtendedTxn(state: MachineState, request: ExtendedTxnRequest): Outcome {
   // A member below the level of `CountingTxn` reads a required count as an empty operation.
-  return requiresCount(request) ? "key not found" : applyCountingTxn(state, request);
+  return requiresCount(request) ? "key not found" : runExtendedTxn(state, request);
 }
 
-/** Applies an extended transaction that may also require counts. */
+/** Applies an extended transaction that may also require counts, and have numberings. */
 export function applyCountingTxn(state: MachineState, request: ExtendedTxnRequest): Outcome {
+  return renumber(state, request) ? runExtendedTxn(state, request) : "invalid numbering";
+}
+
+function runExtendedTxn(state: MachineState, request: ExtendedTxnRequest): Outcome {
   const outline = outlineOfTxn(request);
   const reason = refusal(state, mayPut(outline)) ?? checkTxnRequest(outline, Infinity) ??
     checkTtls(request);

@@ -6,6 +6,7 @@ import {
   type Command,
   type CommandKind,
   isInternalCommand,
+  isSameRequestKind,
   isWithheldBody,
   levelOf,
   type RequestIdentity,
@@ -110,10 +111,10 @@ export class CommandRunner {
       (known.login === login || !this.#state.auth.isEnabled);
     if (!isSameLogin) return refused("identity expired", this.#state.store.revision);
     const { reason, response, revision } = known;
-    if (known.kind !== kind) return refused("malformed command", revision);
+    if (!isSameRequestKind(known.kind, kind)) return refused("malformed command", revision);
     if (reason !== null) return refused(reason, revision);
     if (response === null) return refused("identity expired", revision);
-    return { reason: null, response: decodeResponse(kind, response), revision };
+    return { reason: null, response: decodeResponse(known.kind, response), revision };
   }
 
   #keep(identity: RequestIdentity, kind: CommandKind, login: number, result: CommandResult): void {

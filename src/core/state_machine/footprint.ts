@@ -14,6 +14,7 @@ import { isFromKey, isSingleKey, keyInterval, type KeyRange } from "../mvcc/key_
 import { NO_LEASE } from "../mvcc/results.ts";
 import { outlineOfNext } from "./jobs/queue_keys.ts";
 import type { Machine } from "./machine.ts";
+import { movingRangesOf } from "./numbering.ts";
 
 /**
  * Commands whose result no lease changes. A Deno KV write compares the expiry time in each entry.
@@ -85,6 +86,9 @@ function addCommand(draft: Draft, command: Command): boolean {
   const { kind, body } = command;
   if (isWithheldBody(body) || WITHOUT_LEASES.includes(kind)) return true;
   const operation = operationOf(command);
+  if (kind === CommandKind.CountingTxn) {
+    for (const range of movingRangesOf(operation!.requestTxn!)) draft.ranges.push(range);
+  }
   if (operation !== null) addOperation(draft, operation);
   else if (kind === CommandKind.Next) {
     addOperation(draft, { requestTxn: outlineOfNext(decode(NextRequest, body)) });

@@ -32,6 +32,7 @@ export type Reason =
   | "root lacks role"
   | "authentication off"
   | "old auth revision"
+  | "invalid numbering"
   | "invalid journal"
   | "journals overlap"
   | "journals too large"

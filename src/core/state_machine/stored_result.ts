@@ -65,6 +65,7 @@ const REASONS: readonly Reason[] = [
   "journals overlap",
   "journals too large",
   "count differs",
+  "invalid numbering",
 ];
 
 /** Whether results are encoded alike at two feature levels. */

@@ -82,6 +82,25 @@ Deno.test("a scoped token takes and awaits jobs only in its scope", async () => 
   assertEquals((await next(own, { lease: annLease })).values, ["job"]);
 });
 
+Deno.test("a numbering needs read and write access wherever its key may move", async () => {
+  await using site = await setUp();
+  await site.member.reachLevel(7);
+  const app = site.as("app");
+  await app.put("t/500", "");
+  const numbering = { end: "900", places: [{ operation: 0, isValue: false, bytesAfter: 0 }] };
+  const putNumbered = (client, key, ...others) => {
+    const requestTxn = { compare: [], success: [op.put(key, "").wire], failure: [], numbering };
+    return client.txn().do({ wire: { requestTxn }, toResult() {} }, ...others).commit();
+  };
+  const permissions = [{ access: "readwrite", range: { prefix: "t/1" } }];
+  const bearer = site.as({ token: (await issueToken(app, { permissions })).token });
+  await denied(() => putNumbered(bearer, "t/100"));
+  await denied(() => putNumbered(bearer, "t/100", op.increment("t/1")));
+  await denied(() => putNumbered(site.as("blindToItems"), "q/100"));
+  await putNumbered(app, "t/100");
+  assertEquals((await app.range({ prefix: "t/" })).kvs.map(({ name }) => name), ["t/500", "t/501"]);
+});
+
 Deno.test("the audit log names the queue of a Next and the keys of its transaction, but no value", async () => {
   await using site = await setUp();
   const txn = { compare: [], success: [op.put("key", "secret").wire], failure: [] };

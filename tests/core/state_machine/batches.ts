@@ -35,6 +35,7 @@ export const put = command(CommandKind.Put, kv.PutRequest);
 export const deleteRange = command(CommandKind.DeleteRange, kv.DeleteRangeRequest);
 export const txn = command(CommandKind.Txn, kv.TxnRequest);
 export const extendedTxn = command(CommandKind.ExtendedTxn, ExtendedTxnRequest);
+export const countingTxn = command(CommandKind.CountingTxn, ExtendedTxnRequest);
 export const keepJournal = command(CommandKind.KeepJournal, KeepRequest);
 export const next = command(CommandKind.Next, NextRequest);
 export const compaction = command(CommandKind.Compaction, kv.CompactionRequest);

@@ -1,10 +1,18 @@
 /** The order and the cost of jobs, whatever the producers' clocks and the neighbouring queues. */
 import { assert, assertEquals } from "@std/assert";
-import { KvorumError, PriorityQueue, Queue } from "../../../src/client/mod.ts";
+import {
+  KvorumError,
+  leasing,
+  namespaced,
+  op,
+  PriorityQueue,
+  Queue,
+  transact,
+} from "../../../src/client/mod.ts";
 import { payloadBytes } from "../../backend/serverless/network.ts";
 import { turn, watched, withClient } from "../../client/recipes/fixture.ts";
 import { deletes, intercept, keysIn } from "../../client/recipes/intercept.ts";
-import { take, texts, withEachClaimer } from "./job_fixture.ts";
+import { take, texts, withEachClaimer, withNext } from "./job_fixture.ts";
 
 const numbers = (count) => Array.from({ length: count }, (_, i) => `${i}`);
 
@@ -22,6 +30,48 @@ for (const [name, enqueue] of Object.entries(WAYS)) {
       assertEquals(texts(await take(client, 60, { concurrency: 1 })), numbers(60));
     }));
 }
+
+const OPERATIONS = {
+  "plain": (client, text) => new Queue(client, "q").enqueueOp(text),
+  "with a jobId": (client, jobId) => new Queue(client, "q").enqueueOp(jobId, { jobId }),
+  "with a priority": (client, text) => new PriorityQueue(client, "q").enqueueOp(text, 3),
+};
+const COMMITS = {
+  "a transaction": (client, jobs) => client.txn().do(...jobs).commit(),
+  "one with a counter": (client, jobs) => client.txn().do(op.increment("n"), ...jobs).commit(),
+  "transact": (client, jobs) => transact(client, (memory) => void memory.do(...jobs)),
+};
+for (const [name, operation] of Object.entries(OPERATIONS)) {
+  for (const [way, commit] of Object.entries(COMMITS)) {
+    Deno.test(`at level 7, no producer's clock orders enqueueOp: ${name}, in ${way}`, () =>
+      withNext(async ({ client, connect }) => {
+        for (const [turn, wallOffsetMs] of [80_000_000, 0, 1_000, -1_000].entries()) {
+          const producer = namespaced(connect({ wallOffsetMs }), "app/");
+          const jobs = numbers(40).slice(10 * turn, 10 * turn + 10);
+          await commit(producer, jobs.map((text) => operation(producer, text)));
+        }
+        const app = namespaced(client, "app/");
+        assertEquals(texts(await take(app, 40, { concurrency: 1 })), numbers(40));
+        assertEquals((await app.range({ prefix: "__q/." })).count, 0);
+      }));
+  }
+}
+
+Deno.test("a job that the store has placed is found, deduplicated and cancelled by its jobId", () =>
+  withNext(async ({ client, connect }) => {
+    const ahead = new Queue(connect({ wallOffsetMs: 60_000 }), "q");
+    await ahead.enqueue("first", { jobId: "a" });
+    await using cached = leasing(client, "owners/");
+    const queue = new Queue(client, "q");
+    const add = async (text) =>
+      (await cached.txn().do(queue.enqueueOp(text, { jobId: "b" })).commit()).results;
+    assertEquals([await add("second"), await add("duplicate")], [[true], [false]]);
+    const waiting = await Array.fromAsync(queue.list("waiting"));
+    assertEquals(texts(waiting), ["first", "second"]);
+    assertEquals((await queue.get("b")).id, waiting[1].id);
+    await queue.cancel("b");
+    assertEquals((await queue.counts()).waiting, 1);
+  }));
 
 Deno.test("a burst of jobs with and without a jobId keeps its order, and shares requests", () =>
   withEachClaimer(async ({ client }) => {

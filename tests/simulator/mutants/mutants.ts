@@ -8,6 +8,7 @@ import { GUARD_MUTANTS } from "./guard_mutants.ts";
 import { HABIT_MUTANTS } from "./habit_mutants.ts";
 import { JOB_MUTANTS } from "./job_mutants.ts";
 import { JOURNAL_MUTANTS } from "./journal_mutants.ts";
+import { NUMBERING_MUTANTS } from "./numbering_mutants.ts";
 import { LOCK_QUEUE_MUTANTS } from "./lock_queue_mutants.ts";
 import { LOCK_MUTANTS } from "./lock_mutants.ts";
 import { LOG_HISTORY_MUTANTS } from "./log_history_mutants.ts";
@@ -55,6 +56,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...STORE_MUTANTS,
   ...JOB_MUTANTS,
   ...JOURNAL_MUTANTS,
+  ...NUMBERING_MUTANTS,
   ...NET_MUTANTS,
   ...SERVERLESS_MUTANTS,
   ...ORDERED_APPEND_MUTANTS,

@@ -13,6 +13,7 @@ import type {
 import type { NextRequest, QueueName } from "../../../proto/jobs.ts";
 import { type ExtendedTxnRequest, outlineOfTxn } from "../../../proto/keys.ts";
 import { outlineOfNext, QueueKeys } from "../jobs/queue_keys.ts";
+import { movingRangesOf } from "../numbering.ts";
 import type { UserRights } from "./user_rights.ts";
 
 /** A range requires read access to its interval. */
@@ -53,6 +54,13 @@ export function mayTxn(user: UserRights, { compare, success, failure }: TxnReque
  */
 export function mayExtendedTxn(user: UserRights, request: ExtendedTxnRequest): boolean {
   return user.isRoot || mayTxn(user, outlineOfTxn(request));
+}
+
+/** A numbering also requires read and write access to the ranges within which its keys may move. */
+export function mayCountingTxn(user: UserRights, request: ExtendedTxnRequest): boolean {
+  if (user.isRoot) return true;
+  return mayExtendedTxn(user, request) && movingRangesOf(request)
+    .every(({ key, rangeEnd }) => user.mayRead(key, rangeEnd) && user.mayWrite(key, rangeEnd));
 }
 
 /**

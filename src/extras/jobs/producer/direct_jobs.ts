@@ -11,6 +11,7 @@ import { compare, op, type Operation } from "../../../client/kv/txn.ts";
 import { continueAfter, furthestItemId, LAST, unreadItemId } from "./enqueue.ts";
 import type { Batched } from "../../../client/recipes/write_batcher.ts";
 import { replaceJob } from "./changes.ts";
+import { orderedByStore } from "./store_order.ts";
 import {
   DELAY_MS_MAX,
   directIdOf,
@@ -128,6 +129,21 @@ export function storeOp(keys: JobKeys, job: DirectJob): Operation<NestedResult> 
   if (job.record.jobId === undefined) return nested([isNew], writeOps(keys, job));
   const idKey = keys.ids + job.record.jobId;
   return nested([isNew, compare.missing(idKey)], writeOps(keys, job), [op.get(idKey)]);
+}
+
+/** Like {@linkcode storeOp}, but the store may change the ID, so that the job is the last. */
+export function storeLastOp(
+  client: KvorumClient,
+  keys: JobKeys,
+  job: DirectJob,
+): Operation<NestedResult> {
+  const { id, priority, dueMs, record } = job;
+  if (dueMs !== null) return storeOp(keys, job);
+  return orderedByStore(storeOp(keys, job), id, furthestItemId(client, priority), [
+    { operation: 1, text: keys.readyOf(id) },
+    { operation: 0, text: keys.partOf(id, 0) },
+    ...record.jobId === undefined ? [] : [{ operation: 2, text: id, isValue: true }],
+  ]);
 }
 
 function writeOps(keys: JobKeys, { id, value, record, dueMs }: DirectJob): Operation<unknown>[] {

@@ -16,6 +16,7 @@ import {
   type JobOptions,
   type NewJob,
   newJob,
+  storeLastOp,
   storeOp,
   withId,
   writeDirectJobs,
@@ -31,6 +32,7 @@ import {
   unreadItemId,
 } from "./enqueue.ts";
 import { checkOperationOptions } from "./job_options.ts";
+import { type IdPlace, orderedByStore } from "./store_order.ts";
 import { isWriting, type WriteBatch, writeInOrder } from "../../../client/recipes/write_batcher.ts";
 import { JobKeys, type TraceHeaders } from "../layout/keys.ts";
 import { currentTrace, sweepOldTracesOp, sweepTraces } from "../layout/traces.ts";
@@ -128,19 +130,24 @@ export class Producer<T> {
     const value = toBytes(this.#encode(given), "value");
     const [jobId, trace] = [options.jobId, currentTrace()];
     const job = newJob(value, priority, dueMs, { jobId, trace });
-    const direct = storeOp(keys, withId(client, job));
     if (priority !== null || !fitsItem(job)) {
+      const direct = storeLastOp(client, keys, withId(client, job));
       return { wire: direct.wire, toResult: (response) => direct.toResult(response).succeeded };
     }
-    const key = keys.items.prefix + unreadItemId(client, null);
-    // The key is fixed before the commit, so a clock that is ahead can correct only the next ones.
-    const later = { from: key, to: keys.items.prefix + furthestItemId(client, null) };
+    const direct = storeOp(keys, withId(client, job));
+    const [itemId, furthestId] = [unreadItemId(client, null), furthestItemId(client, null)];
+    const key = keys.items.prefix + itemId;
+    // Below level 7 the key is final, so a clock that is ahead can correct only the next ones.
+    const later = { from: key, to: keys.items.prefix + furthestId };
     const writes: Operation<unknown>[] = [op.range(later, LAST), op.put(key, value)];
+    const places: IdPlace[] = [{ operation: 1, text: key }];
     if (trace !== undefined) {
+      places.push({ operation: writes.length, text: keys.traceOf(key) });
       writes.push(this.#traceOp(key, trace), sweepOldTracesOp(keys, client.clock.wallMs()));
     }
     // Safety: the operation cannot retry with another key, and must not overwrite an item.
-    const store = nested([compare.missing(key)], writes, [direct]);
+    const guarded = nested([compare.missing(key)], writes, [direct]);
+    const store = orderedByStore(guarded, itemId, furthestId, places);
     return {
       wire: store.wire,
       toResult(response) {

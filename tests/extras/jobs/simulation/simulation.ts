@@ -26,7 +26,7 @@
  * - Several queues on one client: the model has one queue. `job_recovery_test.ts` has their
  *   recovery.
  * - Large jobs with a `jobId`: only an item's value is copied in several requests.
- * - `enqueueOp`, whose order follows its producer's clock; `reschedule`, `adopt`, a purge beside
+ * - `enqueueOp`, whose order depends on the feature level; `reschedule`, `adopt`, a purge beside
  *   workers, timeouts, full stores and failover: the model has no rules for them. They have direct
  *   tests.
  */
