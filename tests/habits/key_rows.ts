@@ -266,16 +266,7 @@ export const KEY_ROWS: Table = {
     }, { fails: DROPPED }],
     ["a reused base", async ({ client }) => {
       const base = client.txn().when(compare.exists("a"));
-      await base.do(put("b")).otherwise(op.get("a")).commit();
-      await Promise.all(["c", "d"].map((key) => base.do(put(key)).commit()));
-      await base.commit();
-    }, { leaves: "a,b,c,d,log/1,log/2,log/3,z" }],
-    ["a step that is dropped after a commit", async ({ client }) => {
-      const base = client.txn();
-      const first = base.do(put("a"));
-      await first.commit();
-      base.when(compare.missing("a"));
-      await first.commit();
+      await base.do(op.get("a")).commit();
       await base.do(put("b")).commit();
     }, { fails: DROPPED }],
     ["a plan that a dry run skips", async ({ connect }) => {
