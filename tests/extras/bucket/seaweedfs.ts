@@ -18,7 +18,10 @@ export class Seaweedfs implements AsyncDisposable {
 
   private constructor() {
     const directory = this.#directory;
-    const identity = ({ accessKeyId: name, secretAccessKey: secretKey }: typeof KEYS, actions: string[]) => (
+    const identity = (
+      { accessKeyId: name, secretAccessKey: secretKey }: typeof KEYS,
+      actions: string[],
+    ) => (
       { name, credentials: [{ accessKey: name, secretKey }], actions }
     );
     const identities = [
@@ -79,7 +82,10 @@ export class Seaweedfs implements AsyncDisposable {
   }
 
   async send(method: string, path: string, body?: string): Promise<{ ok: boolean; text: string }> {
-    const response = await this.#client.fetch(`${this.endpoint}/${path}`, { method, body: body ?? null });
+    const response = await this.#client.fetch(`${this.endpoint}/${path}`, {
+      method,
+      body: body ?? null,
+    });
     return { ok: response.ok, text: await response.text() };
   }
 
