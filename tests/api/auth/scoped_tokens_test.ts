@@ -130,6 +130,7 @@ Deno.test("A scoped token of root makes no call but those for keys, jobs, leases
     "Clock/Now",
     "Feed/Rights",
     "Jobs/Next",
+    "Jobs/NextOwn",
     "KV/DeleteRange",
     "KV/Put",
     "KV/Range",

@@ -85,7 +85,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
   {
     name: "a worker deletes the next worker's copy of a large job",
     file: "extras/jobs/worker/value.ts",
-    search: "held.do(deleteFrom(0))",
+    search: "held().do(deleteFrom(0))",
     replace: "session.client.txn().do(deleteFrom(0))",
     caughtBy: [
       "extras/jobs/job_head_test.ts",

@@ -379,4 +379,18 @@ export const JOB_MUTANTS: readonly Mutant[] = [
       "a job with a jobId does not pass an item that lies behind a nested queue",
     ],
   },
+  {
+    name: "a worker below level 7 lets Next take a user's record",
+    file: "extras/jobs/worker/next_claimer.ts",
+    search: "keys.items.acceptsEtcdItems ? JOBS.Next : JOBS.NextOwn",
+    replace: "JOBS.Next",
+    caughtBy: ["extras/jobs/etcd_items_test.ts", "leaves records with 19-digit IDs alone"],
+  },
+  {
+    name: "a wall clock ends the claim of a running job",
+    file: "base/queue_key.ts",
+    search: "JOB_CLAIM.test(key)",
+    replace: "false",
+    caughtBy: ["backend/serverless/job_claims_test.ts", "starts no running job again"],
+  },
 ];

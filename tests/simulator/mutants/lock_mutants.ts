@@ -117,7 +117,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: "every leased key counts as a lock",
     file: "core/lease/queue_index.ts",
-    search: "if (!isQueueKey(keyText, lease)) return false;",
+    search: "if (!isExclusiveKey(keyText, lease)) return false;",
     replace: "",
     caughtBy: ["backend/serverless/lock_leases_test.ts", "other keys keep their dates"],
   },

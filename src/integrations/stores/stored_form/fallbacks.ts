@@ -9,19 +9,17 @@ import { issuePaths, type Schema, validate } from "./read_back.ts";
 import { HiddenDataError } from "./restore.ts";
 import { type NewTag, run, type Traced, type Update } from "./tags.ts";
 
-/** A leaf that shows a fallback. */
-interface Fallback {
+/** A leaf that the schema shows as another value. */
+interface Altered {
   readonly leaf: Origin;
   /** The nearest object around it, if any. Arrays may lie between the two. */
   readonly holder: Origin | undefined;
-  /** What it shows in the trial. */
-  readonly probe: unknown;
 }
 
 /** Runs the trial, and returns a function that marks the assignments in the update's result. */
 export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (it: Traced) => void {
   const fallbacks = fallbacksOf(schema, update.root);
-  const probes = fallbacks.map(({ leaf: { path }, probe }) => ({ path, to: probe }));
+  const probes = fallbacks.map(({ leaf }, at) => ({ path: leaf.path, to: probeOf(leaf, at + 1) }));
   let trial: Traced | null = null;
   try {
     const decode = () => withParts(update.decode(), probes);
@@ -30,7 +28,8 @@ export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (i
     // The function has rejected a probe. The update is refused below if that matters.
   }
   return (traced) => {
-    for (const { leaf, holder, probe } of fallbacks) {
+    for (const [index, { leaf, holder }] of fallbacks.entries()) {
+      const probe = probes[index].to;
       const isItem = leaf.path.length > (holder ? holder.path.length + 1 : 0);
       const fieldOf = (it: unknown) => holder ? partOf(it, leaf.path[holder.path.length]) : it;
       const has = (it: unknown, part: unknown) =>
@@ -50,34 +49,31 @@ export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (i
 }
 
 /** A fallback is what the schema also shows for other data. A conversion depends on the data. */
-function fallbacksOf(schema: Schema, root: Origin): Fallback[] {
-  const alteredIn = (leaf: Origin, holder?: Origin): Omit<Fallback, "probe">[] =>
-    hidesData(leaf) && leaf.shown !== undefined && !(leaf.stored instanceof ExactNumber)
-      ? [{ leaf, holder }]
-      : [...leaf.parts?.values() ?? []]
-        .flatMap((part) => alteredIn(part, Array.isArray(leaf.shown) ? holder : leaf));
-  const readSpoiled = (all: typeof altered) =>
-    validate(
-      schema,
-      withParts(
-        root.stored,
-        all.map(({ leaf }) => ({ path: leaf.path, to: spoiled(leaf.stored) })),
-      ),
-    );
+function fallbacksOf(schema: Schema, root: Origin): Altered[] {
+  function readSpoiled(all: readonly Altered[]) {
+    const parts = all.map(({ leaf: { path, stored } }) => ({ path, to: spoiled(stored) }));
+    return validate(schema, withParts(root.stored, parts));
+  }
   const altered = alteredIn(root);
   if (altered.length === 0) return [];
   const rejected = new Set(issuePaths(readSpoiled(altered)).map(String));
   const tolerant = altered.filter(({ leaf }) => !rejected.has(`${leaf.path}`));
   const { value, issues } = readSpoiled(tolerant);
-  return tolerant.filter(({ leaf }) => issues || isSame(partAt(value, leaf.path), leaf.shown))
-    .map((it, at) => ({ ...it, probe: probeOf(it.leaf, at + 1) }));
+  return tolerant.filter(({ leaf }) => issues || isSame(partAt(value, leaf.path), leaf.shown));
+}
+
+function alteredIn(origin: Origin, holder?: Origin): Altered[] {
+  const { stored, shown, parts } = origin;
+  if (hidesData(origin) && !(stored instanceof ExactNumber)) return [{ leaf: origin, holder }];
+  return [...parts ?? []].filter(([name]) => Object.hasOwn(shown!, name))
+    .flatMap(([, part]) => alteredIn(part, Array.isArray(shown) ? holder : origin));
 }
 
 function spoiled(stored: unknown): unknown {
   return typeof stored === "number" ? stored * 1.000_001 : stored === null ? null : "\0";
 }
 
-/** If it can, a probe has the type that the function expects. */
+/** What a fallback shows in the trial. If it can, it has the type that the function expects. */
 function probeOf({ stored, shown }: Origin, count: number): unknown {
   if (typeof shown === "string") return `${shown}\0${count}`;
   return typeof shown === "number" ? shown + count : stored;
