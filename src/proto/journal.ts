@@ -119,6 +119,14 @@ export const PastRequest = /* @__PURE__ */ defineMessage(() => ({
 }));
 export type PastRequest = MessageOf<typeof PastRequest>;
 
+/** A key that has changed since a past revision. */
+export const PastKey = /* @__PURE__ */ defineMessage(() => ({
+  key: bytes(1),
+  /** Its version at that revision, without the key. Absent if it did not exist. */
+  before: message(2, () => KeyValue),
+}));
+export type PastKey = MessageOf<typeof PastKey>;
+
 /** The response to {@linkcode PastRequest}, relative to the header's revision. */
 export const PastResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
@@ -128,8 +136,8 @@ export const PastResponse = /* @__PURE__ */ defineMessage(() => ({
   revision: int64(3),
   /** Whether the journal has every change since then. If not, `changes` is empty. */
   isComplete: bool(4),
-  /** The first later change of each key that has changed, in key order, without `after`. */
-  changes: repeated(message(5, () => JournalChange)),
+  /** In key order. */
+  changes: repeated(message(5, () => PastKey)),
 }));
 export type PastResponse = MessageOf<typeof PastResponse>;
 

@@ -80,9 +80,7 @@ export class JournalService {
     const journal = journals.covering(request);
     const header = this.#header();
     if (journal === null) return { header, revision: 0, isComplete: false, changes: [] };
-    const past = pastOf(journal, store.revision, request);
-    const changes = this.#shownTo(context, journal, past.changes);
-    return { header, reach: journal.reach, ...past, changes };
+    return { header, reach: journal.reach, ...pastOf(journal, store.revision, request) };
   }
 
   async #beforeRead(

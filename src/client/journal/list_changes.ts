@@ -23,8 +23,9 @@ export interface RecordedChange {
   readonly at: Date | null;
   /**
    * The user who made it, followed by `/` and the subject if that user issued a scoped token for
-   * it. It is empty for an expiry, without authentication, for the program that embeds the store,
-   * if `at` is null, and in a listing with a scoped token.
+   * it. The program that embeds the store has no name, so its tokens show only their subject. It
+   * is empty for an expiry, without authentication, if `at` is null, and in a listing with a scoped
+   * token.
    */
   readonly by: string;
   /**
@@ -134,8 +135,7 @@ function toListing({ reach, changes, more }: ChangesResponse): ChangeListing | n
   return { changes: changes.map(toRecordedChange), more, since, sinceAt: dateOf(sinceMs) };
 }
 
-/** Converts a change from a response. */
-export function toRecordedChange(change: JournalChange): RecordedChange {
+function toRecordedChange(change: JournalChange): RecordedChange {
   const { revision, by, key, before, after } = change;
   const cause = CAUSES[change.cause];
   return {

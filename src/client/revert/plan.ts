@@ -4,10 +4,10 @@ import { REQUEST_BYTES_LIMIT } from "../../base/limits.ts";
 import { JOURNAL, type PastResponse } from "../../proto/journal.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { CompactedError, KvorumError } from "../errors.ts";
-import { dateOf, noJournalError, toRecordedChange } from "../journal/list_changes.ts";
+import { dateOf, noJournalError } from "../journal/list_changes.ts";
 import { callKeys } from "../kv/extended_txn.ts";
 import { type KeyRange, toInterval } from "../kv/key_range.ts";
-import type { KeyValue } from "../kv/key_value.ts";
+import { KeyValue } from "../kv/key_value.ts";
 
 /** The operations and comparisons that one transaction holds under a server's default limits. */
 export const REVERT_STEPS_MAX = 4_096;
@@ -164,8 +164,12 @@ async function planByJournal(
   const plan = new RevertPlan(header!.revision, to);
   const present = client.entries(range, { ...wait, revision: plan.revision });
   return await unlessCompacted(plan, async () => {
-    for await (const [now, change] of joined(present, changes.map(toRecordedChange).values())) {
-      plan.add(now, change === null ? now : change.before);
+    for await (const [now, change] of joined(present, changes.values())) {
+      if (change === null) plan.add(now, now);
+      else {plan.add(
+          now,
+          change.before ? new KeyValue({ ...change.before, key: change.key }) : null,
+        );}
     }
   });
 }

@@ -32,7 +32,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   {
     name: "journal: a revision that a restore has skipped has the backup's state",
     file: "core/state_machine/journal/queries.ts",
-    search: "head.kind === EntryKind.Skip && body.varint() < revision",
+    search: "entry.kind === EntryKind.Skip && entry.number() < revision",
     replace: "false",
     caughtBy: [TEST, "a restore has skipped"],
   },

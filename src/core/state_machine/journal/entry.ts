@@ -54,11 +54,11 @@ export function writeHead(writer: ByteWriter, { kind, revision, atMs, by }: Entr
   writer.bytes(by);
 }
 
-/** Reads what {@linkcode writeHead} wrote. */
-export function readHead(reader: ByteReader): EntryHead {
+/** Reads what {@linkcode writeHead} wrote, up to the author. */
+export function readHead(reader: ByteReader): Omit<EntryHead, "by"> {
   const kind = reader.byte() as EntryKind;
   if (kind > EntryKind.Skip) throw new MalformedBytesError(`Unknown journal entry kind ${kind}`);
-  return { kind, revision: reader.varint(), atMs: reader.varint(), by: reader.bytes() };
+  return { kind, revision: reader.varint(), atMs: reader.varint() };
 }
 
 /** Appends a key's change at `revision`. */
@@ -79,6 +79,18 @@ export function writeChange(writer: ByteWriter, revision: number, change: Stored
   writer.varint(revision - before.modRevision);
   writer.varint(before.version);
   writer.bytes(before.value);
+}
+
+/** Passes a change without allocating. It calls `onKey` with the offsets of the change's key. */
+export function skipChange<T>(reader: ByteReader, onKey: (start: number, end: number) => T): T {
+  const flags = reader.byte();
+  const keyBytes = reader.varint();
+  const result = onKey(reader.offset, reader.offset + keyBytes);
+  reader.skip(keyBytes + (flags & BEFORE_HAS_LEASE ? 8 : 0) + (flags & AFTER_HAS_LEASE ? 8 : 0));
+  if ((flags & HAS_BEFORE) === 0) return result;
+  for (let i = 0; i < 3; i++) reader.varint();
+  reader.skip(reader.varint());
+  return result;
 }
 
 /** Reads what {@linkcode writeChange} wrote. The result refers to the reader's bytes. */

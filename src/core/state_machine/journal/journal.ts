@@ -2,18 +2,13 @@ import { ByteReader } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
 import type { JournalReach } from "../../../proto/journal.ts";
 import { type EntryHead, EntryKind, readHead, UNKNOWN_TIME } from "./entry.ts";
+import { EntryCursor } from "./entry_cursor.ts";
 
 /**
  * Servers' clocks differ, so a time up to this far behind the last one is raised to it. A larger
  * step is kept, or one wrong clock would falsify every later time.
  */
 const CLOCK_SKEW_MS_MAX = 60_000;
-
-/** An entry's head, and a reader of the rest. */
-export interface OpenEntry {
-  readonly head: EntryHead;
-  readonly body: ByteReader;
-}
 
 /**
  * The undo log of one prefix: an entry for each revision that changed a key under it. The oldest
@@ -110,14 +105,9 @@ export class Journal {
     this.#offset = 0;
   }
 
-  /** The entries, newest first. */
-  *newestFirst(): Generator<OpenEntry> {
-    const stored = this.#stored();
-    const bounds = boundsOf(stored);
-    for (let at = bounds.length - 2; at >= 0; at -= 2) {
-      const body = new ByteReader(stored, bounds[at], bounds[at + 1]);
-      yield { head: readHead(body), body };
-    }
+  /** A cursor that starts after the newest entry. */
+  newestFirst(): EntryCursor {
+    return new EntryCursor(this.#stored());
   }
 
   /** Appends the journal to a snapshot's header. */
@@ -141,15 +131,4 @@ export class Journal {
     journal.#adopt(reader.bytes());
     return journal;
   }
-}
-
-/** The start and the end of each entry, in turn. */
-function boundsOf(stored: Uint8Array): number[] {
-  const bounds: number[] = [];
-  for (const reader = new ByteReader(stored); reader.remaining > 0;) {
-    const entryBytes = reader.varint();
-    bounds.push(reader.offset, reader.offset + entryBytes);
-    reader.skip(entryBytes);
-  }
-  return bounds;
 }
