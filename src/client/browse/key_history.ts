@@ -154,6 +154,8 @@ export async function* changesOf(
   if (earliest !== null && earliest.modRevision < oldest!.revision) {
     yield changeOf(oldest = { revision: earliest.modRevision, kv: earliest }, null);
   }
+  // The first revision is that of the empty store, so such a journal has the whole history.
+  if (journal.since === 1) return 0;
   const compactRevision = Math.min(end.revision, journal.since);
   if (end.isCut && oldest?.kv?.version !== 1) throw new CompactedError(compactRevision);
   return compactRevision;

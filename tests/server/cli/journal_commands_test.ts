@@ -45,7 +45,7 @@ Deno.test("kvorum journal turns journals on and off, and lists them", () =>
 Deno.test("kvorum history shows the times of a key's and a prefix's changes past a compaction", () =>
   withCli(async (cli) => {
     await breakFlags(cli);
-    assertEquals((await cli.succeeds("history f/a")).split("\n").slice(0, 3), [
+    assertEquals((await cli.succeeds("history f/a")).trim().split("\n"), [
       "REVISION  TIME                      BY  CHANGE  VALUE",
       "3         2027-01-31T09:00:03.000Z  -   put     off",
       "2         2027-01-31T09:00:02.000Z  -   put     on",

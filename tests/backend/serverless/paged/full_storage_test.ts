@@ -4,7 +4,9 @@ import { failedWith } from "../../../../src/client/errors.ts";
 import {
   DatabaseRejectedError,
   defragment,
+  keepChanges,
   type KvorumClient,
+  listChanges,
   snapshot,
 } from "../../../../src/host/serverless/mod.ts";
 import { keyOf, type PagedObject, putHundred, testObject } from "./paged_object.ts";
@@ -45,6 +47,18 @@ testObject("a full store shrinks by deletes alone, and then takes puts again", a
   }
   assertEquals([await countOf(client), (await client.get("settings"))?.text()], [0, "kept"]);
   for (let at = 0; at < count / 2; at += 100) await putHundred(client, at);
+});
+
+testObject("a full store shrinks by deletes although they fill its journal", async (it) => {
+  let client = await it.wake();
+  await keepChanges(client, ALL.prefix, { bytes: 2_000_000 });
+  const count = await fill(it, client);
+  for (let at = 0; at < count; at += 500) {
+    await client.delete({ from: keyOf(at), to: keyOf(at + 500) });
+    if (at % 2_000 === 0) client = await it.wake();
+  }
+  const { changes } = await listChanges(await it.wake(), ALL, { limit: 1 });
+  assertEquals([await countOf(await it.wake()), changes[0].cause], [0, "delete"]);
 });
 
 testObject("a full store with an explicit retention shrinks once it is compacted", async (it) => {
