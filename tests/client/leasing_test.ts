@@ -34,13 +34,23 @@ interface Fixture {
   readonly cached: (clock?: Clock) => KvorumClient;
 }
 
+/** Silences a cache's watches on its keys, which would hide a write that has revoked nothing. */
+function withoutKeyWatches(client: KvorumClient): KvorumClient {
+  const { transport } = client;
+  const open = transport.open.bind(transport);
+  const silent = { next: () => new Promise(() => {}), send() {}, cancel() {} };
+  transport.open = (method, request) =>
+    request.createRequest?.watchId ? silent : open(method, request);
+  return client;
+}
+
 async function withFixture(run: (fixture: Fixture) => Promise<void>): Promise<void> {
   using member = new LocalMember();
   using server = new MultiplexServer({ backend: member });
   await using stack = new AsyncDisposableStack();
   const connected = (clock: Clock = PLATFORM_CLOCK) =>
     stack.use(connect(() => server.connect(), { clock }));
-  const cached = (clock?: Clock) => stack.use(leasing(connected(clock), PREFIX));
+  const cached = (clock?: Clock) => stack.use(leasing(withoutKeyWatches(connected(clock)), PREFIX));
   await run({ member, plain: connected(), cached });
 }
 
