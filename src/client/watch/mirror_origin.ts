@@ -1,6 +1,6 @@
 /**
- * Decides which keys a mirror may delete from its target. A missing key is evidence of a delete only
- * in the history that the target has copied. In any other, it may be the last copy.
+ * Decides which keys a mirror may delete from its target. A missing key is evidence of a delete
+ * only in the history that the target has copied. In any other, it may be the last copy.
  */
 import { KvorumError } from "../errors.ts";
 import type { KeyValue } from "../kv/key_value.ts";

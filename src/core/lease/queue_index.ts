@@ -31,9 +31,9 @@ export interface QueueSearch {
 }
 
 /**
- * An index of the leased keys that hold or await locks, or claim jobs (`base/queue_key.ts`). It finds the entries
- * next to a waiter without scanning the lock's prefix. It is rebuilt from the leases, and never
- * stored.
+ * An index of the leased keys that hold or await locks, or claim jobs (`base/queue_key.ts`).
+ * It finds the entries next to a waiter without scanning the lock's prefix. It is rebuilt from the
+ * leases, and never stored.
  */
 export class QueueIndex {
   readonly #byLease = new Map<LeaseId, Map<string, IndexedEntry>>();

@@ -25,7 +25,7 @@ export class ExpiryRules {
   readonly #unused: Set<ExpiryRule>;
 
   /**
-   * @param text `none`, or `PREFIX=DURATION,…`, where slashes separate the string parts of a prefix.
+   * @param text `none`, or `PREFIX=DURATION,…`, with slashes between a prefix's string parts.
    * @throws {CommandError} if a rule is malformed
    */
   constructor(text: string, nowMs: number) {
