@@ -1,16 +1,13 @@
 /** Converts values to JSON without losing their contents. */
 
-/** The values that JSON reads back as they are. */
-type Unchanged = string | number | boolean | null | undefined | readonly Unchanged[] | {
-  readonly [name: string]: Unchanged;
-};
-
 /**
  * The type that a value of type `T` has after it was stored as JSON. A `Date` becomes a string, and
  * any other object with `toJSON` becomes the result of that method.
  */
-export type Jsonified<T> = T extends Unchanged ? T
-  : T extends { toJSON(): infer Json } ? Json
+export type Jsonified<T> = T extends { toJSON(): infer Json } ? Json
+  : T extends string | number | boolean ? T
+  : T extends readonly [unknown, ...unknown[]] ? { [At in keyof T]: Jsonified<T[At]> }
+  : T extends readonly (infer Item)[] ? Jsonified<Item>[]
   : T extends object ? { [Name in keyof T]: Jsonified<T[Name]> }
   : T;
 
