@@ -106,7 +106,7 @@ Deno.test("A scoped token permits its prefixes and nothing else, without a write
   ]]);
 });
 
-Deno.test("A scoped token of root makes no call but those for keys, jobs, leases and locks", async () => {
+Deno.test("A scoped token of root makes no call but those for keys, journals, jobs, leases and locks", async () => {
   await using site = await setUp();
   const permissions: Permission[] = [{ access: "readwrite", range: { all: true } }];
   const { token } = await issueToken(site.own, { permissions });
@@ -131,6 +131,8 @@ Deno.test("A scoped token of root makes no call but those for keys, jobs, leases
     "Feed/Rights",
     "Jobs/Next",
     "Jobs/NextOwn",
+    "Journal/Changes",
+    "Journal/Past",
     "KV/DeleteRange",
     "KV/Put",
     "KV/Range",
