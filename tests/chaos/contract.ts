@@ -41,10 +41,10 @@ export interface ContractOptions {
   /** The workloads to run besides `keys`, if not all. `tenants` follows the others. */
   readonly workloads?: readonly string[];
   /**
-   * Runs every fault at this feature level. By default a store that the previous release's command
-   * creates is killed once at level 6, and then raised to 7 under its workloads.
+   * Runs every fault at this feature level. By default, a store that the previous release creates
+   * is upgraded, and then raised to level 7 under its workloads.
    */
-  readonly level?: 6 | 7;
+  readonly level?: 5 | 6 | 7;
   /** Receives a line for each step. */
   readonly log: (line: string) => void;
 }
@@ -53,10 +53,7 @@ export interface ContractOptions {
 export async function runContract(host: Host, options: ContractOptions): Promise<Findings> {
   const load = await (IS_PACKED ? importPackedLoad() : import("./load.ts"));
   const faults = faultsOf(host, options);
-  // A browser host restarts only its tabs, so its server would stay pinned to level 6.
-  const isBrowser = "backAndForward" in host.faults;
-  const level = options.level ?? (faults.includes("previousRelease") && !isBrowser ? 6 : 7);
-  if (level === 6) Deno.env.set(LEVEL_VARIABLE, "6");
+  if (options.level !== undefined) Deno.env.set(LEVEL_VARIABLE, String(options.level));
   await using running = await host.start({
     withPreviousRelease: faults.includes("previousRelease"),
   });
@@ -140,11 +137,12 @@ class ContractRun {
       this.#startMs = clock.nowMs();
       await this.#stage.untilWrites();
       await this.#startCounters();
+      if (faults.includes("previousRelease")) await this.#survive("previousRelease");
       if (this.#options.level === undefined) await this.#raiseLevel();
       await this.#awaitJournal();
       for (let round = 0; round < this.#options.rounds; round++) {
         for (const name of faults) {
-          if (name === "previousRelease" && round > 0) continue;
+          if (name === "previousRelease") continue;
           if (!lastFaults.includes(name) && name !== "twoDisksLost") await this.#survive(name);
         }
       }
@@ -173,12 +171,10 @@ class ContractRun {
     }
   }
 
-  /** Restarts a store at level 6 without its pin, and raises it to 7. */
+  /** Raises a store that the previous release has created to level 7. */
   async #raiseLevel(): Promise<void> {
     const { truth, kvorum } = this.#stage;
-    Deno.env.delete(LEVEL_VARIABLE);
     if ((await kvorum.status(truth)).level === 7) return;
-    await this.#survive("kill");
     this.#step("raising the feature level to 7");
     await until(
       "feature level 7",
@@ -206,9 +202,8 @@ class ContractRun {
 
   /** The journal's workload starts once the store has level 7. */
   async #awaitJournal(): Promise<void> {
-    if (this.#options.level === 6 || !this.#workloads.some(({ name }) => name === "journal")) {
-      return;
-    }
+    const { level = 7 } = this.#options;
+    if (level < 7 || !this.#workloads.some(({ name }) => name === "journal")) return;
     this.#step("turning on the journal");
     this.#laterProgress.push("journaled writes", "reverts");
     await this.#untilCounted(this.#laterProgress, 1);
