@@ -17,6 +17,7 @@ function setUp(save) {
   const steps = [];
   let slicesLeft = 3;
   const machine = {
+    journals: { usedBytes: 0, budgetBytes: 0 },
     store: { revision: 1 },
     needsCheckpoint: false,
     compactionBlockedBy: null,
