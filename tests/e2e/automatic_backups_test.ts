@@ -15,7 +15,7 @@ import { type Machine, machines, runOn, shellBlock } from "./documented_commands
 import { savedBackups } from "./saved_backups.ts";
 
 /** Keys of 512 KiB that fill most of what a server may hold in that much memory. */
-const [KEY_COUNT, LIMIT_BYTES] = [80, 384 * 2 ** 20];
+const [KEY_COUNT, LIMIT_BYTES] = [96, 384 * 2 ** 20];
 const PAGE = "operate/backup.md";
 const SERVE = `${shellBlock(PAGE, "Automatic backups").trim()} --backup-interval 1s`;
 
@@ -142,7 +142,7 @@ for (const store of ["--data-dir data", "--backend sqlite:app.db", "--backend fi
     const overwriteAll = async () => {
       for (let at = 0; at < KEY_COUNT; at++) {
         const { revision } = await client.put(`${at}`, new Uint8Array(2 ** 19));
-        if (at % 8 === 7) await client.compact(revision);
+        if (at % 4 === 3) await client.compact(revision);
       }
     };
     await overwriteAll();
