@@ -59,7 +59,8 @@ export interface Backups {
    *
    * @throws {KvorumError} with code `NOT_FOUND` if there is no such backup, or `UNAVAILABLE` if the
    * destination cannot be read. The code is `FAILED_PRECONDITION` if the backup is encrypted and
-   * `identities` is missing, or if several backups can be meant; the message then lists their names.
+   * `identities` is missing, or if several backups can be meant; the message then lists their
+   * names.
    */
   read(options?: ReadBackupOptions): Promise<ListedBackup & AsyncIterable<Uint8Array>>;
 }

@@ -86,7 +86,8 @@ const ACTIONS = {
   async fail(env) {
     await connectObject(env.FAILING, "one").put("key", "value");
     const error = await env.FAILING.getByName("one").backUpIfDue().catch(({ message }) => message);
-    await env.FAILING.getByName("one").reset().catch(() => {});
+    // A reset rejects the call that causes it.
+    await Promise.allSettled([env.FAILING.getByName("one").reset()]);
     const { problems } = await status(connectObject(env.FAILING, "one"));
     return { error, problems: problems.map(({ message }) => message) };
   },
