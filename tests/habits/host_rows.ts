@@ -1,5 +1,7 @@
 /** Habits with hosts and their storage. */
 import { assertEquals } from "@std/assert";
+import { bucketBackups } from "../../src/extras/bucket/backups/mod.ts";
+import { directoryBackups } from "../../src/server/serve/backups/mod.ts";
 import { bucketDatabase } from "../../src/extras/bucket/mod.ts";
 import { indexedDbDatabase } from "../../src/backend/serverless/adapters/indexeddb/mod.ts";
 import { postgresDatabase } from "../../src/backend/serverless/adapters/postgres/mod.ts";
@@ -148,6 +150,39 @@ export const HOST_ROWS: Table = {
     () => postgresDatabase(url.replace("%", SECRET)),
     { fails: "" },
   ]),
+  bucketBackups: [
+    ["keys in the URL", () => bucketBackups(`s3://a:${SECRET}@b/c`), {
+      fails: "Invalid bucket URL",
+    }],
+    ["an unset URL", () => bucketBackups(undefined), { fails: "an s3:// URL" }],
+    ["a directory", () => bucketBackups("./backups"), { fails: "Invalid bucket URL" }],
+    [
+      "an unset prefix",
+      () => bucketBackups({ createMultipartUpload() {} }, { prefix: undefined }),
+      { fails: "option prefix" },
+    ],
+    ["a prefix beside a URL", () => bucketBackups("s3://b", { prefix: "c" }), {
+      fails: "in the URL",
+    }],
+  ],
+  directoryBackups: [
+    ["an unset path", () => directoryBackups(undefined), { fails: "its path" }],
+    ["an unset key", () => directoryBackups("b", { recipients: undefined }), {
+      fails: "recipients",
+    }],
+    ["the flag's name", () => directoryBackups("b", { recipient: "age1" }), {
+      fails: "Unknown option",
+    }],
+    ["an interval in seconds", () => directoryBackups("b", { intervalMs: 600 }), {
+      fails: "intervalMs",
+    }],
+    ["a name as text", () => directoryBackups("b").read("name"), { fails: "options" }],
+    [
+      "the path of a key's file",
+      () => directoryBackups("b").read({ identities: SECRET }),
+      { fails: "must hold private keys" },
+    ],
+  ],
   bucketDatabase: [["keys in the URL", () => bucketDatabase(`s3://a:${SECRET}@b/c`), {
     fails: "",
   }]],

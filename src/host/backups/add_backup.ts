@@ -1,6 +1,7 @@
 /** Takes one backup, for every host and for `kvorum snapshot backup`. */
 import { equalBytes } from "../../base/bytes.ts";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
+import type { StreamingHash } from "../../base/sha256.ts";
 import {
   readSnapshotIdentity,
   SNAPSHOT_IDENTITY_BYTES,
@@ -12,7 +13,6 @@ import { type BackupFacts, type BackupFile, supersedes, type Writer } from "./ba
 import { checkedSnapshot, type OnProgress } from "./checked_snapshot.ts";
 import type { Destination } from "./destination.ts";
 import type { FileContent } from "./file_content.ts";
-import { fastestSha256 } from "./hashes.ts";
 import { historyOf, storagesOf } from "./histories.ts";
 import { expiredBackups, type Retention } from "./retention.ts";
 
@@ -60,7 +60,11 @@ export async function addBackup(
   // Safety: a snapshot that begins after this listing has all writes of the listed backups, unless
   // the cluster has lost them. So a lower revision proves a restart, whatever the clocks show.
   const earlier = await destination.list();
-  const checked = checkedSnapshot(snapshot, options.onProgress ?? (() => {}));
+  const checked = checkedSnapshot(
+    snapshot,
+    destination.createSha256(),
+    options.onProgress ?? (() => {}),
+  );
   const { file, byteLength, deleted } = await write(destination, checked, earlier, options)
     .finally(() => checked.return());
   const expired = await deleteExpired(destination, file, options.retention).catch((cause) => {
@@ -79,9 +83,9 @@ async function write(
   const { encrypt, spool, inspect } = options;
   const { start, chunks } = await peek(snapshot, SNAPSHOT_IDENTITY_BYTES);
   const facts = factsOf(start, earlier, options);
-  const written = new Digest();
+  const written = new Digest(destination.createSha256());
   const verify = async (stored: FileContent) => {
-    const read = new Digest();
+    const read = new Digest(destination.createSha256());
     const chunks = read.measure(stored.chunks);
     if (inspect !== undefined) await inspect({ ...stored, chunks });
     else for await (const _ of chunks);
@@ -138,7 +142,11 @@ async function deleteExpired(
 /** The SHA-256 and the length of the bytes that pass through it. */
 class Digest {
   byteLength = 0;
-  readonly #hash = fastestSha256();
+  readonly #hash: StreamingHash;
+
+  constructor(hash: StreamingHash) {
+    this.#hash = hash;
+  }
 
   async *measure(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {

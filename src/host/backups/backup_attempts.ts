@@ -7,7 +7,6 @@ import { addBackup, type Spooled } from "./add_backup.ts";
 import type { Cipher } from "./age.ts";
 import { type BackupFile, isFuture } from "./backup_file.ts";
 import type { Destination, DestinationTraits, OpenDestination } from "./destination.ts";
-import { fastestSha256 } from "./hashes.ts";
 import { historyOf, storagesOf } from "./histories.ts";
 import type { BackupHost, BackupState } from "./plan.ts";
 import { DEFAULT_RETENTION } from "./retention.ts";
@@ -164,7 +163,7 @@ export class BackupAttempts {
 
   async #add(destination: Destination, traits: DestinationTraits): Promise<BackupFile> {
     const { backend, spool, onSaved } = this.#host;
-    const added = await addBackup(destination, this.#snapshot(), {
+    const added = await addBackup(destination, this.#snapshot(destination), {
       retention: DEFAULT_RETENTION,
       writer: "automatic",
       history: () => backupHistoryOf(backend),
@@ -190,13 +189,13 @@ export class BackupAttempts {
   }
 
   /** A snapshot with every write that was acknowledged before its first read. */
-  async *#snapshot(): AsyncGenerator<Uint8Array> {
+  async *#snapshot({ createSha256 }: Destination): AsyncGenerator<Uint8Array> {
     const { backend, onBackup } = this.#host;
     const { signal, report } = this.#owner;
     await backend.linearize({ signal });
     onBackup?.();
     const context = { ...INTERNAL_CONTEXT, signal };
-    const messages = snapshotMessages(backend, context, { createSha256: fastestSha256 });
+    const messages = snapshotMessages(backend, context, { createSha256 });
     const release = () => {
       this.#reportStall();
       messages.return(undefined).catch(report);

@@ -1,7 +1,6 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { CommandError } from "../../base/command_error.ts";
-import { SHA256_BYTES } from "../../base/sha256.ts";
-import { fastestSha256 } from "./hashes.ts";
+import { SHA256_BYTES, type StreamingHash } from "../../base/sha256.ts";
 
 /** Receives the bytes processed so far, and the total if it is known. */
 export type OnProgress = (doneBytes: number, totalBytes?: number) => void;
@@ -12,9 +11,9 @@ export type OnProgress = (doneBytes: number, totalBytes?: number) => void;
  */
 export async function* checkedSnapshot(
   content: AsyncIterable<Uint8Array>,
+  hash: StreamingHash,
   onProgress: OnProgress,
 ): AsyncGenerator<Uint8Array, void> {
-  const hash = fastestSha256();
   let byteLength = 0;
   let held: Uint8Array | null = null;
   for await (const piece of content) {

@@ -4,6 +4,9 @@
  * backup aborts the upload of a process that died. Where a lock keeps the marker, a second one,
  * `NAME.verified`, overrides it.
  */
+import { md5 } from "@noble/hashes/legacy.js";
+import type { StreamingHash } from "../../../base/sha256.ts";
+import { createSha256 } from "../../../platform/sha256.ts";
 import { DatabaseRejectedError } from "../../../backend/serverless/errors.ts";
 import { reasonOf } from "../../../base/command_error.ts";
 import { decodeUtf8, encodeUtf8 } from "../../../base/utf8.ts";
@@ -36,14 +39,26 @@ const OVERRIDE = ".verified";
 /** The start of every backup's name. The bucket may hold many other objects. */
 const NAME_START = "kvorum-";
 
-/** Opens a destination on a server with S3's API. */
-export function s3Destination(url: string, settings: S3Settings, signal: AbortSignal): Destination {
-  const bucket = new S3Bucket(settings, "");
-  return new BucketDestination(url, bucket, new S3LargeObjects(settings), signal);
+/** The hashes of an upload. */
+export interface Hashes {
+  readonly createSha256: () => StreamingHash;
+  readonly md5: (bytes: Uint8Array) => Uint8Array;
+}
+
+/** Opens a destination on a server with S3's API. The command passes its runtime's hashes. */
+export function s3Destination(
+  url: string,
+  settings: S3Settings,
+  signal: AbortSignal,
+  hashes: Hashes = { createSha256, md5 },
+): Destination {
+  const objects = new S3LargeObjects(settings, hashes.md5);
+  return new BucketDestination(url, new S3Bucket(settings, ""), objects, signal, hashes);
 }
 
 /** Implements {@linkcode Destination}. */
 export class BucketDestination implements Destination {
+  readonly createSha256: () => StreamingHash;
   readonly #url: string;
   /** For the requests that `#transfers` retries. */
   readonly #plain: Bucket;
@@ -56,7 +71,14 @@ export class BucketDestination implements Destination {
   #refusesDeletes = false;
 
   /** @param signal Cancels transfers, but not the clean-up after them. */
-  constructor(url: string, bucket: Bucket, objects: LargeObjects, signal: AbortSignal) {
+  constructor(
+    url: string,
+    bucket: Bucket,
+    objects: LargeObjects,
+    signal: AbortSignal,
+    hashes: Pick<Hashes, "createSha256"> = { createSha256 },
+  ) {
+    this.createSha256 = hashes.createSha256;
     this.#url = url;
     this.#plain = bucket;
     this.#bucket = new RetryingBucket({ bucket, clock, prng });

@@ -1,6 +1,4 @@
-import { md5 } from "@noble/hashes/legacy.js";
 import { decodeUtf8, encodeUtf8 } from "../../../base/utf8.ts";
-import { nativeHash } from "../../../host/backups/hashes.ts";
 import { encodeBase64 } from "../../../proto/base64.ts";
 import { S3Connection, type S3Request, type S3Response } from "../s3_connection.ts";
 import { elementOf, errorOf } from "../s3_errors.ts";
@@ -14,8 +12,10 @@ const PART_MS_MAX = 180_000;
 export class S3LargeObjects implements LargeObjects {
   readonly #settings: S3Settings;
   readonly #connection: S3Connection;
+  readonly #md5: (bytes: Uint8Array) => Uint8Array;
 
-  constructor(settings: S3Settings) {
+  constructor(settings: S3Settings, md5: (bytes: Uint8Array) => Uint8Array) {
+    this.#md5 = md5;
     this.#settings = settings;
     this.#connection = new S3Connection(settings);
   }
@@ -34,13 +34,11 @@ export class S3LargeObjects implements LargeObjects {
     body: Uint8Array,
     signal: AbortSignal,
   ): Promise<string> {
-    const hash = nativeHash("md5") ?? md5.create();
-    hash.update(body);
     return this.#send({
       method: "PUT",
       path: `${pathOf(upload)}&partNumber=${number}`,
       // Object Lock requires a checksum.
-      headers: { "content-md5": encodeBase64(hash.digest()) },
+      headers: { "content-md5": encodeBase64(this.#md5(body)) },
       body,
       signal,
       responseMsMax: PART_MS_MAX,

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { existsSync, realpathSync } from "node:fs";
 import { CommandError } from "../../../base/command_error.ts";
 import { parseBackend } from "../../flags/backend_flags.ts";
@@ -23,7 +24,8 @@ export function saveSnapshot(
   const onProgress = byteProgress(invocation, "Saving");
   if (output.kind === "file") return writeSnapshotFile(output.path, content, onProgress);
   if (output.kind === "stdout") invocation.printToStandardError();
-  return writeInPlace(output, checkedSnapshot(content, onProgress), invocation.terminal);
+  const checked = checkedSnapshot(content, createHash("sha256"), onProgress);
+  return writeInPlace(output, checked, invocation.terminal);
 }
 
 /** @throws {CommandError} if saving to `path` would replace the file that `--backend` names */

@@ -36,7 +36,7 @@ export async function writeSnapshotFile(
   try {
     return await withDraft(
       path,
-      checkedSnapshot(content, onProgress),
+      checkedSnapshot(content, createHash("sha256"), onProgress),
       async (draft, byteLength) => {
         await renameDurably(draft, path);
         return byteLength;
