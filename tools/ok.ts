@@ -20,6 +20,7 @@ import { runDeno, type RunOptions } from "./run_deno.ts";
 import { checkArguments } from "./program.ts";
 import { say } from "./say.ts";
 import { sourceFiles } from "./source_files.ts";
+import { jsrDeno } from "./release/jsr_deno.ts";
 
 /** One static check. */
 export interface Step {
@@ -42,6 +43,12 @@ function command(
     return ok ? [] : [output.trim()];
   };
   return { name, advice, run };
+}
+
+async function tryPublish(root: string): Promise<string[]> {
+  const args = ["publish", "--dry-run", "--allow-dirty", "--no-check"];
+  const { ok, output } = await runDeno(root, args, { deno: await jsrDeno() });
+  return ok ? [] : [output.trim()];
 }
 
 /** Type-checks everything but the tests, which need no type annotations. */
@@ -102,11 +109,11 @@ export const CHECKS: readonly Step[] = [
     run: checkSize,
   },
   { name: "docs", advice: "every export needs a doc comment and explicit types", run: checkDocs },
-  command(
-    "publish",
-    ["publish", "--dry-run", "--allow-dirty", "--no-check"],
-    "JSR would reject the package for the reasons above",
-  ),
+  {
+    name: "publish",
+    advice: "JSR would reject the package for the reasons above",
+    run: tryPublish,
+  },
   command(
     "manual",
     ["check", "--quiet", "--doc-only", "README.md", "docs", WORKERS_ONLY],

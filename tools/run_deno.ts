@@ -1,4 +1,4 @@
-/** Runs the current Deno executable as a child process, with a timeout. */
+/** Runs Deno as a child process, with a timeout. */
 
 /** The result of a child process. */
 export interface RunResult {
@@ -16,6 +16,12 @@ export interface RunOptions {
    * @default {180_000}
    */
   readonly limitMs?: number;
+  /**
+   * The path of Deno.
+   *
+   * @default {the one that runs this program}
+   */
+  readonly deno?: string;
   /** Further environment variables. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -26,8 +32,8 @@ export async function runDeno(
   args: readonly string[],
   options: RunOptions = {},
 ): Promise<RunResult> {
-  const { limitMs = 180_000 } = options;
-  const child = new Deno.Command(Deno.execPath(), {
+  const { limitMs = 180_000, deno = Deno.execPath() } = options;
+  const child = new Deno.Command(deno, {
     args: [...args],
     cwd: root,
     env: { NO_COLOR: "1", ...options.env },

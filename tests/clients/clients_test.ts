@@ -8,7 +8,7 @@ import { LoadProgram } from "./programs.ts";
 const PUTS = 3_000;
 
 Deno.test("gRPC's C core stays connected at full speed alongside watches", {
-  ignore: lacks("python3", "pip3"),
+  ignore: lacks("python"),
 }, async () => {
   await using program = await LoadProgram.build("python");
   const { puts, events, failures } = await loadOneMember(program, 0, PUTS);

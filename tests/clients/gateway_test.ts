@@ -77,7 +77,7 @@ for (const isSplit of [false, true]) {
   const where = isSplit ? "separate ports" : "the shared client port";
   Deno.test({
     name: `etcd3gw receives every event over HTTP and HTTPS, on ${where}`,
-    ignore: lacks("python3", "pip3", "openssl"),
+    ignore: lacks("python", "openssl"),
     fn: async () => {
       const program = await buildPython("gateway_watch", tempDirectory(), "etcd3gw");
       const { server, jsonUrls } = newMember(isSplit);

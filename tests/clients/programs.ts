@@ -6,6 +6,7 @@
  * count are reached. The program then prints a {@linkcode LoadReport}.
  */
 import { fileURLToPath } from "node:url";
+import { PYTHON } from "../support/programs.ts";
 
 /** The JSON on a program's last output line. */
 export interface LoadReport {
@@ -52,7 +53,7 @@ export async function buildPython(
   client = `grpcio==${GRPCIO_VERSION}`,
 ): Promise<CommandLine> {
   await install(client, directory);
-  return { command: "python3", args: [`${HERE}python/${name}.py`], env: { PYTHONPATH: directory } };
+  return { command: PYTHON, args: [`${HERE}python/${name}.py`], env: { PYTHONPATH: directory } };
 }
 
 /**
@@ -81,7 +82,7 @@ async function buildRust(name: string, directory: string): Promise<CommandLine> 
   // The crate compiles etcd's .proto files, and grpcio-tools provides protoc.
   await install(`grpcio-tools==${GRPCIO_VERSION}`, `${directory}/tools`);
   const protoc = `${directory}/protoc`;
-  await Deno.writeTextFile(protoc, '#!/bin/sh\nexec python3 -m grpc_tools.protoc "$@"\n', {
+  await Deno.writeTextFile(protoc, `#!/bin/sh\nexec ${PYTHON} -m grpc_tools.protoc "$@"\n`, {
     mode: 0o755,
   });
   await run({
@@ -95,7 +96,7 @@ async function buildRust(name: string, directory: string): Promise<CommandLine> 
 
 async function install(name: string, directory: string): Promise<void> {
   const args = ["-m", "pip", "install", "--quiet", "--target", directory, name];
-  await run({ command: "python3", args });
+  await run({ command: PYTHON, args });
 }
 
 /**

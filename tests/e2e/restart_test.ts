@@ -23,7 +23,7 @@ async function untilConnected({ clientUrl }: ServerProcess): Promise<void> {
 
 Deno.test({
   name: "No write is refused during a rolling restart",
-  ignore: lacks("python3", "pip3"),
+  ignore: lacks("python"),
   fn: async () => {
     const program = await buildPython("writers", tempDirectory());
     await using cluster = new LocalCluster(3);

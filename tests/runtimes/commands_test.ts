@@ -4,7 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import { freePortBlock, freePorts } from "../support/free_ports.ts";
 import { kvorumOutput, runKvorum } from "../support/kvorum_command.ts";
 import { KVORUM, LocalCluster, ServerProcess } from "../support/local_cluster.ts";
-import { lacks } from "../support/programs.ts";
+import { lacks, programPath } from "../support/programs.ts";
 import { kvorumCommand, SERVER_RUNTIME } from "../support/server_runtime.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { withTypedPassword } from "../support/typed_password.ts";
@@ -171,7 +171,7 @@ Deno.test("kvorum start serves behind a gateway, and its members end with it", a
 });
 
 Deno.test("a member reports its readiness to systemd", {
-  ignore: lacks("python3", "systemd-notify"),
+  ignore: lacks("python", "systemd-notify"),
 }, async () => {
   const path = `${tempDirectory()}/notify`;
   const script = `import os, socket, sys
@@ -179,7 +179,10 @@ manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 manager.bind(sys.argv[1])
 os.write(1, b"bound")
 os.write(1, manager.recv(100))`;
-  await using manager = new Deno.Command("python3", { args: ["-c", script, path], stdout: "piped" })
+  await using manager = new Deno.Command(programPath("python"), {
+    args: ["-c", script, path],
+    stdout: "piped",
+  })
     .spawn();
   const output = manager.stdout.pipeThrough(new TextDecoderStream()).getReader();
   await output.read();

@@ -5,8 +5,13 @@
  *
  * Node, npm, git and basic shell tools need no declaration. `.ci/install` installs the others.
  */
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
+
+/** The Python that `.python-version` names. */
+export const PYTHON = `python${
+  readFileSync(new URL("../../.python-version", import.meta.url), "utf8").trim()
+}`;
 
 /** Each program, with the executables that can provide it. */
 export const PROGRAMS = {
@@ -26,11 +31,10 @@ export const PROGRAMS = {
   nginx: ["nginx"],
   openssl: ["openssl"],
   pgbouncer: ["pgbouncer"],
-  pip3: ["pip3"],
   promtool: ["promtool"],
   ps: ["ps"],
   psql: ["psql"],
-  python3: ["python3"],
+  python: [PYTHON],
   rsync: ["rsync"],
   script: ["script"],
   setsid: ["setsid"],
