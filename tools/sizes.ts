@@ -2,17 +2,17 @@
 import { say } from "./say.ts";
 
 /** The release that {@linkcode RELEASED_BYTES} describes. */
-const RELEASE = "0.14.0";
+const RELEASE = "0.15.0";
 
 /** Each size in bytes. Scripts are bundled and minified, and compressed with gzip unless noted. */
 export const RELEASED_BYTES = {
-  "the whole client": 113_656,
-  "the browser replica's worker": 85_055,
-  "a page with connect() and lock()": 39_382,
-  "that page with Brotli": 34_851,
-  "that page, built by Vite from the package": 38_989,
-  "the guide's slim Worker": 282_757,
-  "the npm install without Deno, uncompressed": 12_315_739,
+  "the whole client": 117_659,
+  "the browser replica's worker": 85_685,
+  "a page with connect() and lock()": 40_606,
+  "that page with Brotli": 35_969,
+  "that page, built by Vite from the package": 39_185,
+  "the guide's slim Worker": 292_367,
+  "the npm install without Deno, uncompressed": 13_087_952,
 } as const;
 
 /** A row of the table. */
