@@ -15,7 +15,7 @@ import { IS_PACKED } from "../support/packed.ts";
 import { hasHistory } from "../upgrade/releases.ts";
 import { Findings } from "./environment.ts";
 import { ERASURES, type Fault, type FaultName, FAULTS, type Host, type Route } from "./host.ts";
-import type { RunningHost, Stage } from "./host.ts";
+import { LEVEL_VARIABLE, type RunningHost, type Stage } from "./host.ts";
 import { JOURNALED } from "./journaled_range.ts";
 import { checkTenants } from "./tenants.ts";
 
@@ -28,8 +28,6 @@ const STEP_MS_MAX = 240_000;
 const COMPACTION_INTERVAL_MS = 1_500;
 /** How long a release that is cut off waits for the store. */
 const RELEASE_MS = 3_000;
-/** A new store starts at level 7, unless the `kvorum` command finds this variable. */
-const LEVEL_VARIABLE = "ETCD_FEATURE_LEVEL";
 
 /** Options of {@linkcode runContract}. */
 export interface ContractOptions {

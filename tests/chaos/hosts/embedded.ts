@@ -4,7 +4,7 @@ import { node } from "../../runtimes/runtimes.ts";
 import { installedPackage } from "../../support/bundle_program.ts";
 import type { Program } from "../../support/local_cluster.ts";
 import { cachedRelease, PREVIOUS, RELEASES, ROOT } from "../../upgrade/releases.ts";
-import type { Host } from "../host.ts";
+import { type Host, LEVEL_VARIABLE } from "../host.ts";
 import { remove } from "./membership.ts";
 import { Cluster, CLUSTER_FAULTS } from "./raft.ts";
 import { type Server, started } from "./servers.ts";
@@ -91,13 +91,17 @@ function embeddedHost(
       const isStatic = withPreviousRelease && previousRole === "founder";
       const options = { withPreviousRelease: isStatic };
       isFounding = isStatic;
+      // A cluster of this release would start at a level that allows no rollback.
+      const isPinned = withPreviousRelease && !isStatic && !Deno.env.has(LEVEL_VARIABLE);
+      if (isPinned) Deno.env.set(LEVEL_VARIABLE, "6");
       const cluster = await Cluster.start(3, ["--storage", storage], options, commandOf);
+      if (isPinned) Deno.env.delete(LEVEL_VARIABLE);
       isFounding = false;
       if (!withPreviousRelease) return cluster;
       const [first, ...others] = cluster.stores;
       first.isPrevious = true;
       return await started(cluster, async () => {
-        for (const server of isStatic ? others : [first]) await server.restart();
+        for (const server of isStatic ? others : cluster.stores) await server.restart();
       });
     },
     faults: { ...CLUSTER_FAULTS, ...PEERS_FAULTS },
