@@ -6,6 +6,12 @@ export interface LinkedSignal {
   release(): void;
 }
 
+/**
+ * The reason for ending work whose outcome no caller sees. `abort()` without a reason creates an
+ * error with a stack trace, which is slow.
+ */
+export const NO_REASON: Error = /* @__PURE__ */ new DOMException("No longer needed", "AbortError");
+
 /** One listener per source, however many calls share it: Node warns from the eleventh on. */
 const dependents = /* @__PURE__ */ new WeakMap<AbortSignal, Set<AbortController>>();
 

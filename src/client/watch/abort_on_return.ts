@@ -1,4 +1,4 @@
-import { linkSignals } from "../calls/signals.ts";
+import { linkSignals, NO_REASON } from "../calls/signals.ts";
 
 /**
  * Wraps a generator so that `return()` interrupts its wait. Why: a plain generator ends only after
@@ -24,7 +24,7 @@ export function abortOnReturn<T>(
   })();
   const originalReturn = values.return;
   values.return = (value) => {
-    returned.abort();
+    returned.abort(NO_REASON);
     return originalReturn.call(values, value);
   };
   return values;

@@ -3,7 +3,7 @@ import { keyAfter } from "../../base/bytes.ts";
 import { create } from "../../proto/codec.ts";
 import { KV } from "../../proto/kv.ts";
 import { WATCH, WatchCreateRequest, type WatchResponse } from "../../proto/watch.ts";
-import { linkSignals } from "../calls/signals.ts";
+import { linkSignals, NO_REASON } from "../calls/signals.ts";
 import type { KvorumClient } from "../client.ts";
 import { isOutage, KvorumError } from "../errors.ts";
 import { type KeyRange, toInterval } from "../kv/key_range.ts";
@@ -94,7 +94,7 @@ async function firstPageBeside(
     // Safety: the watch does not report a write between an older page and its own start.
     return first.revision >= watchedAfter ? first : null;
   } finally {
-    reading.abort();
+    reading.abort(NO_REASON);
     reading.release();
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { NO_REASON } from "../../client/calls/signals.ts";
 
 /** A value with its loading and error state. */
 export interface LiveState<T> {
@@ -85,7 +86,7 @@ export class TaskStore<T> implements LiveStore<T> {
       return;
     }
     this.#onIdle?.();
-    this.#running?.abort();
+    this.#running?.abort(NO_REASON);
     this.#running = null;
     this.#state = this.#initial;
   }
