@@ -44,6 +44,24 @@ export function parseExact(json: string): unknown {
   );
 }
 
+/**
+ * A function sees only the rounded form of a long integer, so it cannot move one to another field.
+ * @throws {TypeError} if `after` has such a rounded form, which `before` lacks
+ */
+export function refuseRoundedCopy(before: string, after: string): void {
+  if (!hasRoundedNumber(before)) return;
+  const [stored, written] = [before, after].map((json) => new Set(json.match(STRING_OR_NUMBER)));
+  const isCopied = [...stored].filter(isRounded).map(Number).some((number) =>
+    Math.abs(number) > Number.MAX_SAFE_INTEGER && written.has(`${number}`) &&
+    !stored.has(`${number}`)
+  );
+  if (isCopied) {
+    throw new TypeError(
+      "Cannot move or copy a number that JavaScript rounds: store it as text, or use a codec",
+    );
+  }
+}
+
 function isRounded(token: string): boolean {
   return token[0] !== '"' && MAY_ROUND.test(token) && String(Number(token)) !== token;
 }

@@ -16,19 +16,19 @@ interface Altered {
   readonly holder: Origin | undefined;
 }
 
-/** Runs the trial, and returns a function that marks the assignments in the update's result. */
+/** Runs the trials, and returns a function that marks the assignments in the update's result. */
 export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (it: Traced) => void {
   const fallbacks = fallbacksOf(schema, update.root);
+  if (fallbacks.length === 0) return () => {};
   const probes = fallbacks.map(({ leaf }, at) => ({ path: leaf.path, to: probeOf(leaf, at + 1) }));
-  let trial: Traced | null = null;
-  try {
-    const decode = () => withParts(update.decode(), probes);
-    if (probes.length > 0) trial = run({ ...update, decode }, newTag);
-  } catch {
-    // The function has rejected a probe. The update is refused below if that matters.
-  }
+  const probed = { ...update, decode: () => withParts(update.decode(), probes) };
+  const trial = tryRun(probed, newTag);
+  // A probe can send the function into another branch. These trials show if it names the field.
+  const named = tryRun(unlisting(update, fallbacks), newTag);
+  const copied = tryRun(unlisting(probed, fallbacks), newTag);
   return (traced) => {
-    for (const [index, { leaf, holder }] of fallbacks.entries()) {
+    for (const [index, fallback] of fallbacks.entries()) {
+      const { leaf, holder } = fallback;
       const probe = probes[index].to;
       const isItem = leaf.path.length > (holder ? holder.path.length + 1 : 0);
       const fieldOf = (it: unknown) => holder ? partOf(it, leaf.path[holder.path.length]) : it;
@@ -38,8 +38,14 @@ export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (i
         it.copies.get(holder) ?? (holder?.path.length ? [] : [it.value]);
       for (const [at, copy] of copiesIn(traced).entries()) {
         if (!has(copy, leaf.shown) || traced.origins.get(fieldOf(copy))?.includes(leaf)) continue;
-        const twin = trial && copiesIn(trial)[at];
-        if (trial && (twin === undefined || has(twin, probe) || !has(twin, leaf.shown))) continue;
+        const twinHas = (it: Traced | null, part: unknown) =>
+          it !== null && at < copiesIn(it).length && has(copiesIn(it)[at], part);
+        const isAssigned = trial === null || twinHas(trial, leaf.shown) && !twinHas(trial, probe);
+        if (named !== null && isField(fallback) && leaf.shown !== undefined) {
+          const isWritten = twinHas(named, leaf.shown) && !twinHas(copied, probe);
+          if (isWritten !== isAssigned) throw new HiddenDataError();
+        }
+        if (!isAssigned) continue;
         // Safety: an item has no tag, and an object without one may have been parsed again.
         if (!trial || isItem || holder && !traced.copies.has(holder)) throw new HiddenDataError();
         traced.assigned.set(leaf, [...traced.assigned.get(leaf) ?? [], holder && copy]);
@@ -48,29 +54,74 @@ export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (i
   };
 }
 
+function tryRun(update: Update, newTag: NewTag): Traced | null {
+  try {
+    return run(update, newTag);
+  } catch {
+    // The function has rejected the trial's value. The update is refused if that matters.
+    return null;
+  }
+}
+
+function isField({ leaf, holder }: Altered): boolean {
+  return holder !== undefined && leaf.path.length === holder.path.length + 1;
+}
+
+/** An update whose function can read and assign these fields, but whose spreads omit them. */
+function unlisting(update: Update, fallbacks: readonly Altered[]): Update {
+  const change = (previous: unknown) => {
+    for (const { leaf: { path }, holder } of fallbacks.filter(isField)) {
+      const [object, name] = [partAt(previous, holder!.path) as object, path.at(-1)!];
+      const shown = partOf(object, name);
+      Object.defineProperty(object, name, {
+        enumerable: false,
+        configurable: true,
+        get: () => shown,
+        set: (value) =>
+          Object.defineProperty(object, name, { value, enumerable: true, writable: true }),
+      });
+    }
+    return update.change(previous);
+  };
+  return { ...update, change };
+}
+
 /** A fallback is what the schema also shows for other data. A conversion depends on the data. */
 function fallbacksOf(schema: Schema, root: Origin): Altered[] {
-  function readSpoiled(all: readonly Altered[]) {
-    const parts = all.map(({ leaf: { path, stored } }) => ({ path, to: spoiled(stored) }));
-    return validate(schema, withParts(root.stored, parts));
-  }
   const altered = alteredIn(root);
   if (altered.length === 0) return [];
-  const rejected = new Set(issuePaths(readSpoiled(altered)).map(String));
-  const tolerant = altered.filter(({ leaf }) => !rejected.has(`${leaf.path}`));
-  const { value, issues } = readSpoiled(tolerant);
-  return tolerant.filter(({ leaf }) => issues || isSame(partAt(value, leaf.path), leaf.shown));
+  return [
+    ...new Set([spoiled, extended].flatMap((spoil) => {
+      function readSpoiled(all: readonly Altered[]) {
+        const parts = all.map(({ leaf }) => ({ path: leaf.path, to: spoil(leaf) }));
+        return validate(schema, withParts(root.stored, parts));
+      }
+      const rejected = new Set(issuePaths(readSpoiled(altered)).map(String));
+      const tolerant = altered.filter(({ leaf }) => !rejected.has(`${leaf.path}`));
+      const { value, issues } = readSpoiled(tolerant);
+      return tolerant.filter(({ leaf }) => issues || isSame(partAt(value, leaf.path), leaf.shown));
+    })),
+  ];
 }
 
 function alteredIn(origin: Origin, holder?: Origin): Altered[] {
   const { stored, shown, parts } = origin;
-  if (hidesData(origin) && !(stored instanceof ExactNumber)) return [{ leaf: origin, holder }];
+  const isRounded = stored instanceof ExactNumber && JSON.parse(JSON.stringify(stored)) === shown;
+  if (hidesData(origin) && !isRounded) return [{ leaf: origin, holder }];
   return [...parts ?? []].filter(([name]) => Object.hasOwn(shown!, name))
     .flatMap(([, part]) => alteredIn(part, Array.isArray(shown) ? holder : origin));
 }
 
-function spoiled(stored: unknown): unknown {
+function spoiled({ stored }: Origin): unknown {
   return typeof stored === "number" ? stored * 1.000_001 : stored === null ? null : "\0";
+}
+
+/** Other data that resembles the stored data, so that it passes a check before the fallback. */
+function extended(leaf: Origin): unknown {
+  const { stored, shown } = leaf;
+  if (typeof stored === "string") return `${stored}x`;
+  if (!Array.isArray(stored) || !Array.isArray(shown)) return spoiled(leaf);
+  return [...stored, ...stored.filter((item) => !shown.some((it) => isSame(it, item)))];
 }
 
 /** What a fallback shows in the trial. If it can, it has the type that the function expects. */
