@@ -17,6 +17,7 @@ import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemir
 import { tags } from "@lezer/highlight";
 import { parser as yamlParser } from "@lezer/yaml";
 import type { MountOptions } from "./editor.tsx";
+import { HEX_TEXT } from "./hex_text.ts";
 import { lineBreakOf, withLineBreak } from "./line_endings.ts";
 import { paddedHex } from "../../base/hex.ts";
 
@@ -148,6 +149,7 @@ export function mount(host: HTMLElement, options: MountOptions): () => void {
         if (docChanged) onChange?.(state.sliceDoc());
       }),
       format === "hex" ? [] : EditorView.lineWrapping,
+      format === "hex" && !isDiff ? HEX_TEXT : [],
       syntaxHighlighting(HIGHLIGHTS),
       isDiff || format === "hex" ? [] : format === "json" ? json() : highlighting(text),
       original === undefined ? [] : unifiedMergeView({

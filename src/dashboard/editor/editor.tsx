@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { equalBytes } from "../../base/bytes.ts";
+import { hexRowsOf, hexRowText } from "../keys/hex_rows.ts";
 import { formatsOf, formatValue, type ValueFormat } from "../keys/value_format.ts";
 
 /** What an editor shows. */
@@ -75,6 +76,12 @@ interface DiffProps {
   readonly label: string;
 }
 
+/** A diff includes the text column, because the editor would not add it to deleted rows. */
+function diffText(value: Uint8Array, format: ValueFormat): string {
+  if (format !== "hex") return formatValue(value, format);
+  return hexRowsOf(value).map((row) => row + hexRowText(row)).join("\n");
+}
+
 /**
  * The differences between two values, in the best format that suits both and shows a difference.
  */
@@ -82,7 +89,7 @@ export function Diff({ before, after, label }: DiffProps): VNode {
   const shown = useMemo(() => {
     const shared = formatsOf(before);
     for (const format of formatsOf(after).filter((each) => shared.includes(each))) {
-      const [original, text] = [formatValue(before, format), formatValue(after, format)];
+      const [original, text] = [diffText(before, format), diffText(after, format)];
       if (original !== text) return { original, text, format };
     }
     const [format] = shared;

@@ -10,6 +10,9 @@ import { plural } from "../ui/units.ts";
  */
 export type JobChange = (job: JobInfo) => Promise<boolean>;
 
+/** Without a limit, a browser accepts years of five digits, which `Date` cannot parse. */
+const LAST_TIME = "9999-12-31T23:59";
+
 interface JobActionsProps {
   readonly queue: Queue;
   /** One job, or a page of jobs in the same state. */
@@ -56,7 +59,7 @@ export function JobActions({ queue, jobs, disabled, onApply }: JobActionsProps):
     return (
       <form class="new" onSubmit={reschedule}>
         <label>
-          Run at <input name="at" type="datetime-local" required />
+          Run at <input name="at" type="datetime-local" max={LAST_TIME} required />
         </label>
         <button type="submit" disabled={disabled}>Save</button>
         <button type="button" onClick={() => setRescheduling(false)}>Back</button>

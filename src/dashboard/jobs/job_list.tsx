@@ -77,6 +77,7 @@ export function JobList({ queue, state, mayEdit, onChanged }: JobListProps): VNo
   );
   const purge = (purged: Exclude<JobState, "active">) =>
     action.attempt(async () => {
+      setMessage("");
       try {
         setMessage(`Purged ${plural(await queue.purge({ state: purged }), "job")}.`);
       } finally {

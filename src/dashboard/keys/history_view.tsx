@@ -7,6 +7,8 @@ import { Diff } from "../editor/editor.tsx";
 import { Author } from "../journal/author.tsx";
 import { useAttempt } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
+import { submitHandler } from "../ui/forms.ts";
+import { expires, ExpiryField, expiryOf, KEEP_EXPIRY } from "./expiry_field.tsx";
 import type { KeyContext } from "./key_context.ts";
 import { LOCAL } from "./key_listing.ts";
 import { keyToText } from "../../base/key_text.ts";
@@ -37,6 +39,8 @@ export function HistoryView(
   const [changes, setChanges] = useState<readonly KeyChange[]>([]);
   const [end, setEnd] = useState<"start" | "compacted" | null>(null);
   const [chosen, setChosen] = useState<KeyChange | null>(null);
+  const [expiry, setExpiry] = useState(KEEP_EXPIRY);
+  useEffect(() => setExpiry(KEEP_EXPIRY), [chosen]);
   const reading = useAttempt();
   const writing = useAttempt();
   const reload = (kv: KeyValue | null) => {
@@ -62,7 +66,13 @@ export function HistoryView(
   useEffect(() => void readMore([]), [source]);
   const revert = ({ value, modRevision }: KeyValue) =>
     writing.attempt(async () => {
-      const { succeeded, current: kv } = await saveKey(client, target, newest, value, "keep");
+      const { succeeded, current: kv } = await saveKey(
+        client,
+        target,
+        newest,
+        value,
+        expiryOf(expiry),
+      );
       reload(kv);
       if (!succeeded || kv === null) {
         throw new Error("Not reverted: the key has changed. Review the newest version first");
@@ -82,11 +92,12 @@ export function HistoryView(
         </p>
         <Diff before={before} after={kv.value} label="Differences" />
         {!isNewest && mayEdit && (
-          <div class="actions">
-            <button type="button" disabled={writing.isBusy} onClick={() => revert(kv)}>
-              Revert to this version
-            </button>
-          </div>
+          <form class="actions" onSubmit={submitHandler(() => revert(kv))}>
+            <button type="submit" disabled={writing.isBusy}>Revert to this version</button>
+            {(expires(kv) || expires(newest)) && (
+              <ExpiryField choice={expiry} source={kv} replaced={newest} onChange={setExpiry} />
+            )}
+          </form>
         )}
       </div>
     );

@@ -1,6 +1,7 @@
 import type { KeyValue, KvorumClient } from "../../client/mod.ts";
 import type { Principal } from "../session/session.ts";
 import type { Route } from "../ui/route.ts";
+import type { ExpiryChoice } from "./expiry_field.tsx";
 import type { Search } from "./key_listing.ts";
 import type { ValueFormat } from "./value_format.ts";
 
@@ -10,6 +11,9 @@ export interface Draft {
   readonly base: KeyValue | null;
   readonly text: string;
   readonly format: ValueFormat;
+  /** False if the user has changed only the expiry, so that a save keeps the exact bytes. */
+  readonly isEdited: boolean;
+  readonly expiry: ExpiryChoice;
   /**
    * The value before the JSON view indented it, if it had one line. A save restores its spaces.
    */
@@ -22,8 +26,8 @@ export interface Draft {
 export interface SentSave {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** The editor's text at that time. */
-  readonly text: string;
+  /** The state of the form at that time. */
+  readonly draft: Pick<Draft, "text" | "format" | "expiry">;
 }
 
 /** What the parts of the Keys page share. */

@@ -81,6 +81,8 @@ export function KeyPane({ context, target, showsHistory }: KeyPaneProps): VNode 
   const name = keyToText(target);
   const { state, problem, update, retry } = useLiveKey(client, target);
   const [deleting, setDeleting] = useState<KeyValue | null>(null);
+  /** A deletion discards the unsaved edit, so it starts a new form. */
+  const [deletionCount, setDeletionCount] = useState(0);
   const mayRead = contains(readableRanges(target, principal), target);
   const mayEdit = contains(editableRanges(target, principal), target);
   const kv = state?.kv ?? null;
@@ -147,6 +149,7 @@ export function KeyPane({ context, target, showsHistory }: KeyPaneProps): VNode 
             )
             : (
               <ValueForm
+                key={deletionCount}
                 context={context}
                 target={target}
                 current={kv}
@@ -168,6 +171,7 @@ export function KeyPane({ context, target, showsHistory }: KeyPaneProps): VNode 
         <DeleteKeyDialog
           context={context}
           kv={deleting}
+          onDeleted={() => setDeletionCount(deletionCount + 1)}
           onClose={() => setDeleting(null)}
         />
       )}
@@ -267,10 +271,11 @@ function LeaseFact(
 interface DeleteKeyDialogProps {
   readonly context: KeyContext;
   readonly kv: KeyValue;
+  readonly onDeleted: () => void;
   readonly onClose: () => void;
 }
 
-function DeleteKeyDialog({ context, kv, onClose }: DeleteKeyDialogProps): VNode {
+function DeleteKeyDialog({ context, kv, onDeleted, onClose }: DeleteKeyDialogProps): VNode {
   const [base, setBase] = useState(kv);
   const { isBusy, problem, attempt } = useAttempt();
   const name = keyToText(kv.key);
@@ -284,6 +289,7 @@ function DeleteKeyDialog({ context, kv, onClose }: DeleteKeyDialogProps): VNode 
         );
       }
       context.drafts.delete(name);
+      onDeleted();
       context.onChanged(`Deleted ${name}.`);
       onClose();
     });
@@ -293,6 +299,7 @@ function DeleteKeyDialog({ context, kv, onClose }: DeleteKeyDialogProps): VNode 
         <code class="key-name">{name}</code>
       </p>
       <p class="hint">Its history can restore it until the next compaction.</p>
+      {context.drafts.has(name) && <p>This also discards your unsaved edit.</p>}
       <Problem text={problem} />
       <div class="actions">
         <button type="button" disabled={isBusy} onClick={onClose}>Cancel</button>

@@ -48,7 +48,12 @@ export function KeyTree({ context, prefix, depth = 0 }: KeyTreeProps): VNode {
     if (data.next !== null && compareBytes(row, data.next) >= 0) setStarts([...starts, row]);
     else if (compareBytes(row, data.from) < 0) setStarts([prefix, row]);
   }, [data, selected]);
-  if (data === null) {
+  // A later page is empty once its last key has been deleted.
+  const isPastEnd = data?.from === from && data.rows.length === 0 && starts.length > 1;
+  useEffect(() => {
+    if (isPastEnd) setStarts(starts.slice(0, -1));
+  }, [isPastEnd]);
+  if (data === null || data.rows.length === 0 && !equalBytes(data.from, prefix)) {
     return problem === "" ? <p class="hint">Loading…</p> : <Problem text={problem} />;
   }
   const { rows, next, internalCount } = data;

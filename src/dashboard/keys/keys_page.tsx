@@ -4,14 +4,14 @@
  * `key_text.ts` writes them.
  */
 import type { ComponentChildren, VNode } from "preact";
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useCallback, useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { EMPTY_BYTES, latin1 } from "../../base/bytes.ts";
 import type { PageProps } from "../page_props.ts";
 import { folderOf } from "../../client/browse/list_folder.ts";
 import { ChangesPane } from "../journal/changes_pane.tsx";
 import { editableRanges, rangeText, readableRanges } from "../session/permitted_ranges.ts";
 import { submitHandler } from "../ui/forms.ts";
-import { useQuery } from "../ui/hooks.ts";
+import { DismissNews, useQuery } from "../ui/hooks.ts";
 import { hrefOf } from "../ui/route.ts";
 import { plural } from "../ui/units.ts";
 import { EventFeed } from "./event_feed.tsx";
@@ -43,6 +43,7 @@ export function KeysPage({ client, principal, params, drafts }: PageProps): VNod
   const selected = useMemo(() => key === "" ? null : textToKey(key), [key]);
   const [generation, setGeneration] = useState(0);
   const [message, setMessage] = useState("");
+  const dismissNews = useCallback(() => setMessage(""), []);
   const [dialog, setDialog] = useState<keyof typeof DIALOGS | null>(null);
   // A dialog must not outlive the prefix that it was opened for, as after the Back button.
   useEffect(() => setDialog(null), [prefix]);
@@ -105,55 +106,59 @@ export function KeysPage({ client, principal, params, drafts }: PageProps): VNod
   );
   const listKey = JSON.stringify([params.prefix, separatorText, search, inValues]);
   return (
-    <main class={pane === null ? "keys-page" : "keys-page has-pane"}>
-      <div class="toolbar">
-        <Breadcrumbs context={context} />
-        <p class="news confirmed" role="status">{message}</p>
-        <div class="actions">
-          {mayEdit && (
-            <a class="button primary" href={context.hrefWith({ key: undefined, view: "new" })}>
-              New key
-            </a>
-          )}
-          <a class="button" href={context.hrefWith({ key: undefined, view: "events" })}>
-            Live events
-          </a>
-          <a class="button" href={context.hrefWith({ key: undefined, view: "changes" })}>Journal</a>
-          {dialogButton("export", "Export")}
-          {mayEdit && dialogButton("import", "Import")}
-          {mayEdit && prefix.length > 0 && dialogButton("rename", "Rename folder")}
-          {mayCreate && prefix.length > 0 && dialogButton("duplicate", "Duplicate folder")}
-          {mayEdit && dialogButton("delete", "Delete prefix", "bad")}
-        </div>
-      </div>
-      <section class="key-list" aria-label="Keys">
-        <Filter params={params}>
-          <span class="hint">{total.data !== null && plural(total.data, "key")}</span>
-          <button type="button" onClick={refresh}>Refresh</button>
-        </Filter>
-        {!principal.isRoot && <OwnRanges principal={principal} />}
-        <div class="key-scroll">
-          {context.search === null
-            ? <KeyTree key={listKey} context={context} prefix={prefix} />
-            : (
-              <SearchResults
-                key={listKey + refreshes}
-                context={context}
-                search={context.search}
-                total={total.data}
-              />
+    <DismissNews.Provider value={dismissNews}>
+      <main class={pane === null ? "keys-page" : "keys-page has-pane"}>
+        <div class="toolbar">
+          <Breadcrumbs context={context} />
+          <p class="news confirmed" role="status">{message}</p>
+          <div class="actions">
+            {mayEdit && (
+              <a class="button primary" href={context.hrefWith({ key: undefined, view: "new" })}>
+                New key
+              </a>
             )}
+            <a class="button" href={context.hrefWith({ key: undefined, view: "events" })}>
+              Live events
+            </a>
+            <a class="button" href={context.hrefWith({ key: undefined, view: "changes" })}>
+              Journal
+            </a>
+            {dialogButton("export", "Export")}
+            {mayEdit && dialogButton("import", "Import")}
+            {mayEdit && prefix.length > 0 && dialogButton("rename", "Rename folder")}
+            {mayCreate && prefix.length > 0 && dialogButton("duplicate", "Duplicate folder")}
+            {mayEdit && dialogButton("delete", "Delete prefix", "bad")}
+          </div>
         </div>
-      </section>
-      {pane ?? <p class="pane-hint hint">Select a key to see its value and history.</p>}
-      {OpenDialog && (
-        <OpenDialog
-          key={params.prefix}
-          context={context}
-          onClose={() => setDialog(null)}
-        />
-      )}
-    </main>
+        <section class="key-list" aria-label="Keys">
+          <Filter params={params} onRepeat={refresh}>
+            <span class="hint">{total.data !== null && plural(total.data, "key")}</span>
+            <button type="button" onClick={refresh}>Refresh</button>
+          </Filter>
+          {!principal.isRoot && <OwnRanges principal={principal} />}
+          <div class="key-scroll">
+            {context.search === null
+              ? <KeyTree key={listKey} context={context} prefix={prefix} />
+              : (
+                <SearchResults
+                  key={listKey + refreshes}
+                  context={context}
+                  search={context.search}
+                  total={total.data}
+                />
+              )}
+          </div>
+        </section>
+        {pane ?? <p class="pane-hint hint">Select a key to see its value and history.</p>}
+        {OpenDialog && (
+          <OpenDialog
+            key={params.prefix}
+            context={context}
+            onClose={() => setDialog(null)}
+          />
+        )}
+      </main>
+    </DismissNews.Provider>
   );
 }
 
@@ -181,20 +186,24 @@ function Breadcrumbs(
 }
 
 interface FilterProps extends Pick<PageProps, "params"> {
+  /** Called when the user submits the filter that is already shown. */
+  readonly onRepeat: () => void;
   /** Shown in the form's last row. */
   readonly children: ComponentChildren;
 }
 
-function Filter({ params, children }: FilterProps): VNode {
+function Filter({ params, onRepeat, children }: FilterProps): VNode {
   const submit = submitHandler((field) => {
     const [prefix, separator, search] = ["prefix", "separator", "search"].map(field);
-    location.hash = hrefOf("keys", {
+    const href = hrefOf("keys", {
       ...params,
       prefix: prefix || undefined,
       separator: separator === DEFAULT_SEPARATOR ? undefined : separator,
       search: search || undefined,
       in: field("values") === "" ? undefined : "values",
     });
+    if (href === hrefOf("keys", params)) onRepeat();
+    else location.hash = href;
   });
   const element = useRef<HTMLFormElement>(null);
   useEffect(() => element.current?.reset(), [

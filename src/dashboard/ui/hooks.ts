@@ -2,8 +2,11 @@
  * What the dashboard's pages share: hooks for queries and actions (here), routing, number formats,
  * and small components such as `Dialog`.
  */
-import type { RefObject } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { type Context, createContext, type RefObject } from "preact";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
+
+/** Removes the page's message about its last success, which a later action has outdated. */
+export const DismissNews: Context<() => void> = createContext(() => {});
 
 /** The state of an action that the user starts and that may fail. */
 export interface Attempt {
@@ -21,6 +24,7 @@ export interface Attempt {
 export function useAttempt(): Attempt {
   const [isBusy, setBusy] = useState(false);
   const [problem, setProblem] = useState("");
+  const dismissNews = useContext(DismissNews);
   const attempt = async (task: () => void | Promise<void>) => {
     setBusy(true);
     setProblem("");
@@ -29,6 +33,7 @@ export function useAttempt(): Attempt {
       return true;
     } catch (error) {
       setProblem(reasonOf(error));
+      dismissNews();
       return false;
     } finally {
       setBusy(false);
