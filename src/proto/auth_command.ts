@@ -9,7 +9,7 @@ import {
   AuthUserGrantRoleRequest,
   AuthUserRevokeRoleRequest,
 } from "./auth.ts";
-import { defineMessage, message, type MessageOf } from "./schema.ts";
+import { defineMessage, message, type MessageOf, uint64 } from "./schema.ts";
 
 /**
  * A change to users or roles, as a log command. Exactly one property is present. The numbers are
@@ -27,3 +27,11 @@ export const AuthCommand = /* @__PURE__ */ defineMessage(() => ({
   roleRevokePermission: message(9, () => AuthRoleRevokePermissionRequest),
 }));
 export type AuthCommand = MessageOf<typeof AuthCommand>;
+
+/** The end of a sign-in, as a log command. */
+export const SignOutCommand = /* @__PURE__ */ defineMessage(() => ({
+  /** The user's login. */
+  login: uint64(1),
+  id: uint64(2),
+}));
+export type SignOutCommand = MessageOf<typeof SignOutCommand>;

@@ -132,6 +132,8 @@ export const RightsResponse = /* @__PURE__ */ defineMessage(() => ({
   authRevision: uint64(6),
   /** The time left to a scoped token; zero for other callers. */
   expiresInMs: uint64(7),
+  /** Counts the sign-outs, which end tokens without a change of users or roles. */
+  signOutCount: uint64(8),
 }));
 export type RightsResponse = MessageOf<typeof RightsResponse>;
 

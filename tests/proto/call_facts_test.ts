@@ -33,6 +33,8 @@ const REPEATED = {
   "Maintenance/Defragment": "it changes no data",
   "Auth/Authenticate": "it only creates the token secret, if there is none",
   "Tokens/Issue": "it only creates the token secret, if there is none",
+  "Tokens/SignIn": "it stores nothing",
+  "Tokens/SignOut": "a sign-in that has ended never resumes",
   "Election/Resign": "it deletes only the key of one revision",
 };
 

@@ -8,6 +8,7 @@ import type { Guarded, MethodsOf, Served, ServedAs } from "../contract.ts";
 import { rpcError } from "../errors.ts";
 import { type Backend, NO_LEASES } from "../../backend/backend.ts";
 import { ScopedGuard } from "./scoped_guard.ts";
+import { withSignIns } from "./sign_in_guard.ts";
 import type { ScopedSpace } from "./space/scoped_space.ts";
 
 type Method = (request: object, context: CallContext, encoded?: Uint8Array) => Promise<object>;
@@ -56,7 +57,11 @@ export class Guard {
           call,
           scoped.serverStream(this.#guardStream(rule, serve as StreamMethod)),
         )
-        : auditCall(this.#auditor, call, scoped.call(this.#guardCall(rule, serve as Method)));
+        : auditCall(
+          this.#auditor,
+          call,
+          withSignIns(this.#backend, rpc, scoped.call(this.#guardCall(rule, serve as Method))),
+        );
       return [method, guarded];
     })) as Guarded<P>;
   }

@@ -44,6 +44,11 @@ export class Logins {
     return this.#backend.machine.auth.isEnabled || this.#backend.onDemand !== null;
   }
 
+  /** Whether the token format can name a sign-in. */
+  get hasSignIns(): boolean {
+    return this.#tokens.hasSignIns === true;
+  }
+
   /**
    * Returns the login for a request's token or, if it has none, for its certificate.
    * @throws {RpcError} "invalid auth token" or "old auth revision"
@@ -66,6 +71,15 @@ export class Logins {
     return certificateName
       ? auth.loginOf(certificateName, false) ?? Login.Anonymous
       : Login.Anonymous;
+  }
+
+  /**
+   * A token's login by this member's state, or null if it is invalid. A token that has expired from
+   * disuse counts as valid, because another member may still accept it.
+   */
+  async currentLoginOf(token: string): Promise<number | null> {
+    const login = await this.#loginOf(bareToken(token), true);
+    return typeof login === "number" ? login : null;
   }
 
   /** @throws {RpcError} if the caller is anonymous or must log in again */

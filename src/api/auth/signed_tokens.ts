@@ -11,10 +11,11 @@ const KNOWN_TOKENS_MAX = 16_384;
 /** A signature has 16 letters, like etcd's simple tokens: 91 bits. */
 const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const SIGNATURE_LETTERS = 16;
-const TOKEN = /^([a-zA-Z]{16})\.(\d{1,16})(\d{10})$/;
+const TOKEN = /^([a-zA-Z]{16})\.(\d{1,16})(\d{10})(\.\d{1,16})?$/;
 
 interface KnownToken {
   readonly login: number;
+  readonly signInId: number | null;
   expiresAtMs: number;
 }
 
@@ -26,8 +27,11 @@ interface KnownToken {
  *
  * A token expires when the member that checks it has not seen it used for the TTL. It also ends
  * when the password changes, the user is deleted or authentication is disabled.
+ *
+ * The token of a sign-in ends with another dot and the sign-in's ID, which its renewals keep.
  */
 export class SignedTokens implements Tokens {
+  readonly hasSignIns = true;
   readonly #backend: Backend;
   readonly #tokenSeconds: number;
   readonly #known = new Map<string, KnownToken>();
@@ -44,7 +48,9 @@ export class SignedTokens implements Tokens {
   /** Issues a token. The cluster must already have a token secret. */
   issue({ login }: VerifiedUser): string {
     const seconds = this.#nowSeconds.toFixed().padStart(10, "0");
-    return `${this.#sign(`${login}${seconds}`)}.${login}${seconds}`;
+    const signIn = this.#backend.machine.auth.signInOf(login);
+    const text = signIn === null ? `${login}${seconds}` : `${signIn.login}${seconds}.${signIn.id}`;
+    return `${this.#sign(text)}.${text}`;
   }
 
   renew(_token: string, user: VerifiedUser): string {
@@ -62,7 +68,9 @@ export class SignedTokens implements Tokens {
     if (known === null) return null;
     if (known.expiresAtMs >= nowMs) known.expiresAtMs = nowMs + this.#tokenSeconds * 1_000;
     else if (!acceptsExpired) return null;
-    return typeof auth.rightsOf(known.login) === "string" ? null : known.login;
+    const id = known.signInId;
+    const login = id === null ? known.login : auth.signInLoginOf({ login: known.login, id });
+    return typeof auth.rightsOf(login) === "string" ? null : login;
   }
 
   /** Caches the time for one turn: reading the clock costs as much as the rest of the check. */
@@ -77,10 +85,14 @@ export class SignedTokens implements Tokens {
   #read(token: string, nowMs: number): KnownToken | null {
     const match = TOKEN.exec(token);
     if (match === null || this.#secret.length === 0) return null;
-    const [, signature, login, seconds] = match;
-    if (!timingSafeEqual(signature, this.#sign(`${login}${seconds}`))) return null;
+    const [, signature, login, seconds, signIn = ""] = match;
+    if (!timingSafeEqual(signature, this.#sign(`${login}${seconds}${signIn}`))) return null;
     const leftSeconds = Number(seconds) + this.#tokenSeconds - this.#nowSeconds;
-    const known = { login: Number(login), expiresAtMs: nowMs + leftSeconds * 1_000 };
+    const known = {
+      login: Number(login),
+      signInId: signIn === "" ? null : Number(signIn.slice(1)),
+      expiresAtMs: nowMs + leftSeconds * 1_000,
+    };
     const [oldest] = this.#known.keys();
     if (this.#known.size >= KNOWN_TOKENS_MAX && oldest !== undefined) this.#known.delete(oldest);
     this.#known.set(token, known);

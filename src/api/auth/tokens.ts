@@ -9,6 +9,8 @@ export interface VerifiedUser {
 
 /** A token format: issues and verifies the tokens that clients send after logging in. */
 export interface Tokens {
+  /** Whether `issue` accepts the login of a sign-in. */
+  readonly hasSignIns?: boolean;
   /**
    * Issues a token.
    * @throws {RpcError} if this server can only verify tokens

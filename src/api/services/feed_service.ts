@@ -51,6 +51,7 @@ export class FeedService {
       isRoot: isKnown && user.isRoot,
       permissions: [...bearer?.permissions ?? permissions],
       authRevision: auth.revision,
+      signOutCount: auth.signOuts.count,
       expiresInMs: bearer
         ? Math.max(1, Math.floor(bearer.expiresAtMs - this.#backend.clock.wallMs()))
         : 0,

@@ -187,7 +187,7 @@ export function createCallServices(
     election: guard.protect(ELECTION, ELECTION_ACCESS, new ElectionService(backend, watch, queue)),
     databases: guard.protect(DATABASES, DATABASES_ACCESS, databases),
     clock: guard.protect(CLOCK, CLOCK_ACCESS, new ClockService(backend)),
-    tokens: guard.protect(TOKENS, TOKENS_ACCESS, new TokenService(backend)),
+    tokens: guard.protect(TOKENS, TOKENS_ACCESS, new TokenService(backend, logins)),
     journal: guard.protect(JOURNAL, JOURNAL_ACCESS, new JournalService(backend)),
     logins,
     close() {

@@ -7,8 +7,8 @@ import { KvorumError } from "../errors.ts";
 
 /** A token of `issueToken`. Its second part encodes the issuer, the subject and the permissions. */
 const SCOPED_TOKEN = /^kvs1\.([\w-]+)\./;
-/** The cluster's own token: signature, login number, issue time. */
-const SIGNED_TOKEN = /^[a-zA-Z]{16}\.(\d{1,16})\d{10}$/;
+/** The cluster's own token: signature, login number, issue time, and any sign-in. */
+const SIGNED_TOKEN = /^[a-zA-Z]{16}\.(\d{1,16})\d{10}(?:\.\d+)?$/;
 
 /** The encoded scope of a scoped token, or undefined for any other text. */
 function encodedScopeOf(token: string): string | undefined {

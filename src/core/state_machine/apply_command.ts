@@ -1,7 +1,7 @@
 import { MalformedBytesError } from "../../base/byte_reader.ts";
 import type { ByteWriter } from "../../base/byte_writer.ts";
 import type { LeaseId } from "../../base/ids.ts";
-import { AuthCommand } from "../../proto/auth_command.ts";
+import { AuthCommand, SignOutCommand } from "../../proto/auth_command.ts";
 import { decode, encode } from "../../proto/codec.ts";
 import { CommandKind, decodeNumberBody } from "../../proto/command.ts";
 import {
@@ -39,6 +39,7 @@ import {
   applyAuth,
   applyAuthDisable,
   applyAuthEnable,
+  applySignOut,
   applyTokenSecret,
 } from "./auth/apply_auth.ts";
 import {
@@ -158,6 +159,7 @@ const HANDLERS: Readonly<Record<CommandKind, Handler>> = {
   [CommandKind.AuthEnable]: handler(Empty, applyAuthEnable, Empty, rootOnly),
   [CommandKind.AuthDisable]: handler(Empty, applyAuthDisable, Empty, rootOnly),
   [CommandKind.TokenSecret]: handler((body) => body, applyTokenSecret, Empty, rootOnly),
+  [CommandKind.SignOut]: handler(SignOutCommand, applySignOut, Empty, rootOnly),
   [CommandKind.DatabaseWrite]: handler(
     DatabaseWriteRequest,
     applyDatabaseWrite,

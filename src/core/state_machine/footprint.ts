@@ -27,6 +27,7 @@ const WITHOUT_LEASES: readonly CommandKind[] = [
   CommandKind.Compaction,
   CommandKind.DatabaseWrite,
   CommandKind.Level,
+  CommandKind.SignOut,
   CommandKind.TokenSecret,
 ];
 

@@ -13,6 +13,7 @@ import {
   Roles,
   Users,
 } from "../../client/mod.ts";
+import { revocableToken, revokeToken } from "./revocation.ts";
 import {
   hasSignInRecord,
   newSignInId,
@@ -47,7 +48,7 @@ export interface Principal {
 export interface SessionState {
   /** Null if the user has to sign in, and undefined until that is known. */
   readonly principal: Principal | null | undefined;
-  /** Why the user has to sign in again, or an empty string. */
+  /** Why the user has to sign in again, or why a sign-out is incomplete, or an empty string. */
   readonly problem: string;
 }
 
@@ -70,8 +71,8 @@ const AUTH_DISABLED: SessionState = {
 const SIGNED_OUT: SessionState = { principal: null, problem: "" };
 
 /**
- * The dashboard's login. Safety: the password is discarded at once. The token expires soon after
- * its last use and is kept only in session storage, never in a URL or a log.
+ * The dashboard's login. Safety: the password is discarded at once. The token ends at the sign-out,
+ * or soon after its last use. It is kept only in session storage, never in a URL or a log.
  */
 export class DashboardSession {
   /** The cluster's client URLs. */
@@ -83,6 +84,8 @@ export class DashboardSession {
   #generation = 0;
   #signOutCount = 0;
   #isRefreshing = false;
+  /** Why the token of the last sign-out may still be valid, or an empty string. */
+  #signOutProblem = "";
 
   constructor(url: string) {
     this.endpoints = [url];
@@ -132,15 +135,28 @@ export class DashboardSession {
    * @throws {KvorumError} for a wrong name or password
    */
   async signIn(user: string, password: string): Promise<void> {
-    const token = await logIn(this.endpoints, { user, password });
+    const { endpoints } = this;
+    const token = await revocableToken(endpoints, await logIn(endpoints, { user, password }));
+    this.#signOutProblem = "";
     this.#generation++;
     const id = newSignInId();
     this.#storeLogin({ id, isRecorded: recordSignIn(id), user, token, isRoot: false });
     await this.refresh();
   }
 
-  /** Discards the login, in every tab that shares it. */
-  signOut(): void {
+  /** Discards the login at once, in every tab that shares it, and then ends it on the cluster. */
+  async signOut(): Promise<void> {
+    const login = this.#login;
+    this.#signOutProblem = "";
+    this.#discardLogin();
+    if (login === null) return;
+    await revokeToken(this.endpoints, login.token, (problem) => {
+      this.#signOutProblem = problem;
+      if (this.#state.principal === null) this.#setState(SIGNED_OUT);
+    });
+  }
+
+  #discardLogin(): void {
     if (this.#login?.isRecorded) removeSignInRecord(this.#login.id);
     this.#signOutCount++;
     this.#generation++;
@@ -175,7 +191,7 @@ export class DashboardSession {
 
   /** Signs out if another tab of this sign-in has. */
   #followSignOut(): void {
-    if (this.#login?.isRecorded && !hasSignInRecord(this.#login.id)) this.signOut();
+    if (this.#login?.isRecorded && !hasSignInRecord(this.#login.id)) this.#discardLogin();
   }
 
   async #load(): Promise<SessionState> {
@@ -226,8 +242,8 @@ export class DashboardSession {
   }
 
   #setState(state: SessionState): void {
-    this.#state = state;
-    for (const listener of this.#listeners) listener(state);
+    this.#state = state === SIGNED_OUT ? { ...state, problem: this.#signOutProblem } : state;
+    for (const listener of this.#listeners) listener(this.#state);
   }
 }
 

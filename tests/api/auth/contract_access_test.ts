@@ -58,7 +58,13 @@ const FIELDS: Readonly<Record<string, object>> = {
   "Election/Resign": { leader: { name: KEY, key: KEY, rev: 1, lease: 1n } },
 };
 
-const OPEN = ["Auth/AuthStatus", "Auth/Authenticate", "Feed/Rights"];
+const OPEN = [
+  "Auth/AuthStatus",
+  "Auth/Authenticate",
+  "Feed/Rights",
+  "Tokens/SignIn",
+  "Tokens/SignOut",
+];
 /** The RPCs that need a login but no roles, given the requests above. */
 const FOR_ALL_USERS = [
   ...OPEN,

@@ -11,6 +11,7 @@ class Cluster {
   isReachable = true;
   isTokenValid = true;
   requestCount = 0;
+  signOutCount = 0;
 
   readonly transport = {
     call: (
@@ -30,6 +31,7 @@ class Cluster {
         isRoot: false,
         permissions: [],
         authRevision: 3,
+        signOutCount: this.signOutCount,
         expiresInMs: 0,
       };
       return Promise.resolve(about satisfies Omit<RightsResponse, "header">);
@@ -73,5 +75,20 @@ Deno.test("Callers caches rights, keeps them during an outage and notices an exp
   assert(!mayRead());
   await turn();
   assert(!mayRead());
+  callers.close();
+});
+
+Deno.test("Callers drops the rights of a token at the first check after a sign-out", async () => {
+  const clock = new ManualClock();
+  const cluster = new Cluster();
+  const callers = new Callers(cluster.transport, clock, true, (error) => {
+    throw error;
+  });
+  await turn();
+  const login = await callers.callerOf({ token: "t" });
+  cluster.isTokenValid = false;
+  cluster.signOutCount++;
+  await callers.confirm();
+  assertEquals(callers.rightsOf(login), "old auth revision");
   callers.close();
 });

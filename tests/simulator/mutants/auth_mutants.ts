@@ -225,12 +225,20 @@ export const AUTH_MUTANTS: readonly Mutant[] = [
   {
     name: "token signatures are ignored",
     file: "api/auth/signed_tokens.ts",
-    search: "if (!timingSafeEqual(signature, this.#sign(`${login}${seconds}`))) return null;",
+    search:
+      "if (!timingSafeEqual(signature, this.#sign(`${login}${seconds}${signIn}`))) return null;",
     replace: "void signature;",
     caughtBy: [
       "api/auth/access_test.ts",
       "Logins accepts other members' tokens, and rejects forged or altered ones",
     ],
+  },
+  {
+    name: "a full list of sign-outs forgets its oldest",
+    file: "core/state_machine/auth/sign_outs.ts",
+    search: " || ids.length === SIGN_OUTS_MAX && id < ids[0]",
+    replace: "",
+    caughtBy: ["api/auth/sign_out_test.ts", "outlasts any number of later ones"],
   },
   {
     name: "expired tokens are accepted",

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import type { AuthCommand } from "../../../proto/auth_command.ts";
+import type { AuthCommand, SignOutCommand } from "../../../proto/auth_command.ts";
 import { decodeBase64 } from "../../../proto/base64.ts";
 import type { AuthTable } from "./auth_table.ts";
 import type { MachineState, Outcome } from "../outcome.ts";
@@ -18,6 +18,12 @@ export function applyAuthDisable({ auth }: MachineState): Outcome {
 /** Sets the secret that signs tokens. */
 export function applyTokenSecret({ auth }: MachineState, secret: Uint8Array): Outcome {
   return auth.setTokenSecret(secret) ?? {};
+}
+
+/** Ends a sign-in. */
+export function applySignOut({ auth }: MachineState, signIn: SignOutCommand): Outcome {
+  auth.signOut(signIn);
+  return {};
 }
 
 /** Applies a change to a user or role. */

@@ -11,7 +11,9 @@ import type { Leases } from "../../lease/leases.ts";
 import { decode, encodeToBytes } from "../../../proto/codec.ts";
 import { Login } from "../../../proto/login.ts";
 import type { Reason } from "../result.ts";
-import { isScoped, type Scoped, ScopedLogins, ScopedRights } from "./scoped_logins.ts";
+import { LocalLogins, SIGN_IN_LOGINS_START } from "./local_logins.ts";
+import { isScoped, type Scoped, ScopedRights } from "./scoped_logins.ts";
+import { isSignIn, type SignIn, SignOuts } from "./sign_outs.ts";
 import { type GrantedKeys, grantedKeys, UserRights } from "./user_rights.ts";
 
 /**
@@ -48,6 +50,7 @@ export class AuthTable {
   #revision = FIRST_REVISION;
   #isEnabled = false;
   #tokenSecret = EMPTY_BYTES;
+  readonly #signOuts = new SignOuts();
   // The remaining fields are derived state and are not part of snapshots.
   readonly #logins = new Map<number, string>();
   readonly #rights = new Map<number, UserRights>();
@@ -56,7 +59,8 @@ export class AuthTable {
    * must be removed from here.
    */
   readonly #roleKeys = new WeakMap<Role, GrantedKeys>();
-  readonly #scoped = new ScopedLogins();
+  readonly #scoped = new LocalLogins<Scoped>(0);
+  readonly #signIns = new LocalLogins<SignIn>(SIGN_IN_LOGINS_START);
   readonly #observers = new Set<() => void>();
   readonly #leases: Leases;
   readonly #hasDatabases: () => boolean;
@@ -117,6 +121,10 @@ export class AuthTable {
     if (known !== undefined) return known;
     if (login === Login.Anonymous) return "user name empty";
     if (login === Login.Internal) return this.#ownRights;
+    if (isSignIn(login)) {
+      const signIn = this.signInOf(login);
+      return signIn === null ? "old auth revision" : this.rightsOf(signIn.login);
+    }
     const name = this.#logins.get(login);
     const rights = name === undefined ? this.#makeScopedRights(login) : this.#makeRights(name);
     if (rights === null) return "old auth revision";
@@ -147,6 +155,33 @@ export class AuthTable {
     const issuer = this.rightsOf(scoped.issuer);
     if (typeof issuer === "string") return null;
     return new ScopedRights(scoped, issuer, this.#leases, this.#hasDatabases);
+  }
+
+  /** Returns the local login for the tokens of a sign-in. */
+  signInLoginOf(signIn: SignIn): number {
+    const key = `${signIn.login} ${signIn.id}`;
+    return this.#signIns.find(key) ?? this.#signIns.add(key, signIn, () => {});
+  }
+
+  /** The sign-in that a login stands for. Null if it has ended, and for any other login. */
+  signInOf(login: number): SignIn | null {
+    const signIn = this.#signIns.get(login);
+    const name = signIn && this.#logins.get(signIn.login);
+    if (signIn === undefined || name === undefined) return null;
+    return this.#signOuts.has(name, signIn.id) ? null : signIn;
+  }
+
+  /** The sign-ins that have ended. */
+  get signOuts(): Pick<SignOuts, "count" | "highestOf"> {
+    return this.#signOuts;
+  }
+
+  /** Ends a sign-in. The auth revision stays, because raising it would invalidate every JWT. */
+  signOut({ login, id }: SignIn): void {
+    const name = this.#logins.get(login);
+    if (name === undefined || this.#signOuts.has(name, id)) return;
+    this.#signOuts.add(name, id);
+    this.#noteChange();
   }
 
   /** Returns a user's password login or passwordless login, or null if the user does not exist. */
@@ -277,6 +312,7 @@ export class AuthTable {
   deleteUser(name: string): Reason | null {
     if (this.#isEnabled && name === ROOT) return "invalid auth management";
     this.#forgetLogins(name);
+    this.#signOuts.forget(name);
     return this.#users.delete(name) ? this.#changed() : "user not found";
   }
 
@@ -386,6 +422,7 @@ export class AuthTable {
     if (level < AUTH_LEVEL) return;
     writer.byte(this.#isEnabled ? 1 : 0);
     writer.bytes(isBackup ? EMPTY_BYTES : this.#tokenSecret);
+    this.#signOuts.snapshot(writer);
   }
 
   /**
@@ -405,6 +442,7 @@ export class AuthTable {
       this.#isEnabled = reader.byte() === 1;
       this.#tokenSecret = reader.bytes().slice();
     }
+    this.#signOuts.restore(reader);
     if (!equalBytes(secret, this.#tokenSecret)) this.#scoped.clear();
     this.#noteChange();
   }
