@@ -311,8 +311,8 @@ export class AuthTable {
   /** Removes a user. */
   deleteUser(name: string): Reason | null {
     if (this.#isEnabled && name === ROOT) return "invalid auth management";
-    this.#forgetLogins(name);
     this.#signOuts.forget(name);
+    this.#forgetLogins(name);
     return this.#users.delete(name) ? this.#changed() : "user not found";
   }
 

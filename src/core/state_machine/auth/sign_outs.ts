@@ -1,6 +1,6 @@
 /**
- * A _sign-in_ is a chain of tokens, each a renewal of the one before, that share an ID. Starting one
- * stores nothing. Ending one records its ID here, so that every member rejects the whole chain.
+ * A _sign-in_ is a chain of tokens, each a renewal of the one before, that share an ID. Starting
+ * one stores nothing. Ending one records its ID here, so that every member rejects the whole chain.
  */
 import type { ByteReader } from "../../../base/byte_reader.ts";
 import type { ByteWriter } from "../../../base/byte_writer.ts";
@@ -26,8 +26,8 @@ export function isSignIn(login: number): boolean {
 /**
  * The sign-ins that have ended.
  *
- * Safety: no ID is dropped for its age. A full list drops its lowest, and then counts every ID below
- * those that it holds as ended.
+ * Safety: no ID is dropped for its age. A full list drops its lowest, and then counts every ID
+ * below those that it holds as ended.
  */
 export class SignOuts {
   /** By user name, in ascending order. */
@@ -74,7 +74,7 @@ export class SignOuts {
     }
   }
 
-  /** Replaces the table with what `snapshot` wrote, which must be the last of the reader's bytes. */
+  /** Replaces the table with what `snapshot` wrote, which must end the reader's bytes. */
   restore(reader: ByteReader): void {
     this.#ids.clear();
     this.#count = reader.remaining === 0 ? 0 : reader.varint();
