@@ -112,6 +112,14 @@ for (const keyCount of [3, 4_200]) {
     }, keyCount === 3 ? undefined : 7));
 }
 
+Deno.test("revert() reports no write if another client has just made its only deletes", () =>
+  withClient(async ({ client }) => {
+    const { revision: to } = await client.put("other", "");
+    await client.put("f/a", "new");
+    beforeCommits(client, () => client.delete(FLAGS).then(() => client.put("other", "")));
+    assertEquals((await revert(client, FLAGS, { to })).deleted, []);
+  }));
+
 Deno.test("revert() gives up on a range that keeps changing, and writes nothing", () =>
   withClient(async ({ client, pass }) => {
     const { revision: to } = await client.put("f/a", "old");

@@ -42,6 +42,8 @@ export async function commitPlan(
   const checks = checksKeys ? plan.relied.map(exists) : [{ requestCount }];
   const isUnwritten = { result: CompareResult.LESS, modRevision: plan.revision + 1 };
   const compare = [create(Compare, { ...interval, ...isUnwritten, target: CompareTarget.MOD })];
+  // If others have deleted all keys meanwhile, the result would name a revision of theirs.
+  if (plan.put.length === 0) compare.push(exists(plan.deleted[0].key));
   const request = { compare, success: nested([...checks, ...writes]), failure: [] };
   const toRevision = ({ succeeded, header }: TxnResponse) => succeeded ? header!.revision : null;
   try {
