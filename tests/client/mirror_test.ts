@@ -9,6 +9,7 @@ import {
   type MirrorOptions,
   type MirrorProgress,
   op,
+  status,
 } from "../../src/client/mod.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { intercept } from "./recipes/intercept.ts";
@@ -55,14 +56,20 @@ Deno.test("mirror() copies missing keys, deletes extra ones, and then applies ch
     await target.put("x/0", "stale");
     await target.put("x/9", "stale");
     await target.put("y", "untouched");
-    const steps = mirror(source, target, { prefix: "a/", destPrefix: "x/", all: true });
+    const steps = mirror(source, target, {
+      prefix: "a/",
+      destPrefix: "x/",
+      all: true,
+      progressKey: "at",
+    });
     const base = (await steps.next()).value;
     assertEquals(base, { type: "base", revision: 4, puts: 1, deletes: 2 });
     await source.txn().do(op.put("a/3", "three"), op.delete("a/1"), op.put("b", "2")).commit();
     const change = (await steps.next()).value;
     assertEquals(change, { type: "change", revision: 5, puts: 1, deletes: 1 });
     await steps.return();
-    assertEquals(await contents(target), { "x/2": "two", "x/3": "three", y: "untouched" });
+    assertEquals(await contents(target, "x/"), { 2: "two", 3: "three" });
+    assertEquals(await contents(target, "y"), { "": "untouched" });
   }));
 
 Deno.test("mirror() writes nothing on a first run if the target has keys of its own", () =>
@@ -74,6 +81,37 @@ Deno.test("mirror() writes nothing on a first run if the target has keys of its 
     await assertRejects(() => steps.next(), KvorumError, "{ all: true }");
     assertEquals(await contents(target), { "k/z": "own" });
   }));
+
+Deno.test("mirror() deletes no key for the progress of other prefixes", () =>
+  withTwo(async (source, target) => {
+    const { revision } = await source.put("app/a", "");
+    await target.put("prod/own", "");
+    const options = { prefix: "app/", destPrefix: "test/", progressKey: "at", all: true };
+    await mirrorUntil(source, target, revision, options);
+    const before = await contents(target);
+    for (const change of [{ destPrefix: "prod/" }, { prefix: "ap/" }]) {
+      const steps = mirror(source, target, { ...options, ...change });
+      await assertRejects(() => steps.next(), KvorumError, "a prefix has changed");
+    }
+    assertEquals(await contents(target), before);
+  }));
+
+Deno.test("mirror() of all keys keeps its target if the source restarts empty", () =>
+  withTwo((source, target) =>
+    withTwo(async (emptied) => {
+      const options = { all: true, progressKey: "at" };
+      await mirrorUntil(source, target, (await source.put("a", "")).revision, options);
+      await mirrorUntil(source, target, (await source.put("z", "")).revision, options);
+      for (const given of [options, { all: true }]) {
+        const steps = mirror(emptied, target, given);
+        await assertRejects(() => steps.next(), KvorumError, "progressKey");
+      }
+      assertEquals(Object.keys(await contents(target)), ["a", "at", "at.source", "z"]);
+      const { revision } = await source.put("at", "");
+      const copy = () => mirrorUntil(source, target, revision, options);
+      await assertRejects(copy, KvorumError, "would replace the progressKey");
+    })
+  ));
 
 Deno.test("mirror() deletes what an interrupted first run has copied, if the source has", () =>
   withTwo(async (source, target) => {
@@ -97,6 +135,20 @@ Deno.test("mirror() keeps the keys that the source lacks at a revision stored wi
     const steps = mirror(source, target, { prefix: "k", progressKey: "at", all: true });
     await assertRejects(() => steps.next(), KvorumError, "a new progressKey");
     assertEquals(await contents(target), { at: "2", k0: "last copy" });
+  }));
+
+Deno.test("mirror() deletes nothing after a compaction, unless its progress identifies a storage", () =>
+  withTwo(async (source, target) => {
+    for (const key of ["k1", "k2", "k3"]) await source.put(key, "");
+    await source.compact(4);
+    const { clusterId } = await status(source);
+    // The previous release stored no identity, and etcd's is only its cluster's ID.
+    for (const identity of [[], [op.put("at.source", `${clusterId}`)]]) {
+      await target.txn().do(op.put("k0", "last copy"), op.put("at", "2"), ...identity).commit();
+      const steps = mirror(source, target, { prefix: "k", progressKey: "at", all: true });
+      await assertRejects(() => steps.next(), KvorumError, "a new progressKey");
+    }
+    assertEquals(await contents(target, "k"), { 0: "last copy" });
   }));
 
 Deno.test("mirror() resumes from its progress key, and compares again after a compaction", () =>
@@ -214,7 +266,12 @@ Deno.test("mirror() makes any target equal to the source", () =>
         withTwo(async (source, target) => {
           for (const [key, value] of Object.entries(ours)) await source.put(`s/${key}`, value);
           for (const [key, value] of Object.entries(theirs)) await target.put(`t/${key}`, value);
-          await mirrorUntil(source, target, 1, { prefix: "s/", destPrefix: "t/", all: true });
+          await mirrorUntil(source, target, 1, {
+            prefix: "s/",
+            destPrefix: "t/",
+            all: true,
+            progressKey: "at",
+          });
           assertEquals(await contents(target, "t/"), await contents(source, "s/"));
         }),
     ),

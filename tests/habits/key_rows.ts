@@ -116,6 +116,8 @@ const mirrored = (options) => async ({ client }) => {
   });
 };
 
+const ERASING = { all: true, progressKey: "at" };
+
 const put = (key) => op.put(key, "new");
 const valueOfA = async (client) => (await client.get("a")).text();
 
@@ -334,15 +336,18 @@ export const KEY_ROWS: Table = {
     ...[undefined, { prefix: undefined }, { prefix: "" }, { prefix: "log/", destPrefix: "" }].map((
       options,
     ) => [Deno.inspect(options), mirrored(options), { fails: "{ all: true }" }]),
-    ["{ prefix, destPrefix: '', all }", mirrored({ prefix: "log/", destPrefix: "", all: true }), {
-      leaves: "9",
+    ["{ prefix, destPrefix: '', all }", mirrored({ prefix: "log/", destPrefix: "", ...ERASING }), {
+      leaves: "9,at,at.source",
     }],
     ["{ prefix }", mirrored({ prefix: "log/" }), { fails: "{ all: true }" }],
-    ["{ prefix, all }", mirrored({ prefix: "log/", all: true }), { leaves: "a,log/9,z" }],
+    ["{ prefix, all }", mirrored({ prefix: "log/", all: true }), { fails: "a progressKey" }],
+    ["{ prefix, all, progressKey }", mirrored({ prefix: "log/", ...ERASING }), {
+      leaves: "a,at,at.source,log/9,z",
+    }],
     ["{ prefix: '', destPrefix }", mirrored({ prefix: "", destPrefix: "z/" }), {
       leaves: "a,log/1,log/2,log/3,z,z/log/9",
     }],
-    ["{ all: true }", mirrored({ all: true }), { leaves: "log/9" }],
+    ["{ all, progressKey }", mirrored(ERASING), { leaves: "at,at.source,log/9" }],
   ],
   syncEndpoints: [
     ["an interval as a number", ({ client }) => K.syncEndpoints(client, 5_000), {

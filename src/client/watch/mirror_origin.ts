@@ -16,12 +16,15 @@ export interface StoredProgress {
   /** The target's revision that stored it. */
   readonly storedAt: number;
   readonly identity: HistoryIdentity | null;
+  /** Whether a mirror with another `prefix` or `destPrefix` has stored it. */
+  readonly isForeign: boolean;
 }
 
-const OWN_KEYS = "the target has keys that the source lacks. To delete them, pass { all: true }";
-const OTHER_HISTORY = "the source lacks keys of the target, and may have been restored or " +
-  "recreated since they were copied. To delete them, start a mirror with { all: true } and a new " +
-  "progressKey";
+const OWN_KEYS = "the target has keys that the source lacks. To delete them, pass { all: true } " +
+  "and a progressKey";
+const OTHER_HISTORY = "the source lacks keys of the target. Since they were copied, it may have " +
+  "been restored or recreated, or a prefix has changed. To delete them, start a mirror with " +
+  "{ all: true } and a new progressKey";
 
 /** Remembers which history a mirror's target has copied. */
 export class MirrorOrigin {
@@ -29,9 +32,14 @@ export class MirrorOrigin {
   readonly #storedAt: number;
   #identity: HistoryIdentity | null;
   #revision: number;
-  #wasReplaced = false;
+  #wasReplaced: boolean;
+  /** Whether the identity proves a history. etcd's does only while this run watches it. */
+  #isProven: boolean;
 
-  constructor({ revision, storedAt, identity }: StoredProgress, mayEraseAtFirst: boolean) {
+  constructor(stored: StoredProgress, mayEraseAtFirst: boolean) {
+    const { revision, storedAt, identity, isForeign } = stored;
+    this.#wasReplaced = isForeign;
+    this.#isProven = !!identity?.members.length;
     this.#mayEraseAtFirst = mayEraseAtFirst;
     this.#storedAt = storedAt;
     this.#identity = identity;
@@ -55,7 +63,7 @@ export class MirrorOrigin {
     if (isResumed && !this.#identity?.members.length) {
       return ({ modRevision }) => modRevision > this.#storedAt ? null : refusal(OTHER_HISTORY);
     }
-    if (this.#identity !== null) return null;
+    if (this.#isProven) return null;
     if (this.#revision > 0) return () => refusal(OTHER_HISTORY);
     return this.#mayEraseAtFirst ? null : () => refusal(OWN_KEYS);
   }
@@ -65,6 +73,7 @@ export class MirrorOrigin {
     this.#identity = identity;
     this.#revision = revision;
     this.#wasReplaced = false;
+    this.#isProven = true;
   }
 
   /** Records that a watch has found the source replaced. */

@@ -1,8 +1,8 @@
-import { compareBytes, concatBytes, equalBytes } from "../../base/bytes.ts";
+import { compareBytes, concatBytes, EMPTY_BYTES, equalBytes, latin1 } from "../../base/bytes.ts";
 import { TXN_OPERATIONS_MAX } from "../../base/limits.ts";
 import type { KvorumClient } from "../client.ts";
 import { type Data, toBytes } from "../data.ts";
-import { failedWith } from "../errors.ts";
+import { failedWith, KvorumError } from "../errors.ts";
 import type { KeyValue } from "../kv/key_value.ts";
 import { op, type Operation } from "../kv/txn.ts";
 import {
@@ -52,13 +52,20 @@ export class MirrorWriter {
       concatBytes([this.#progressKey, toBytes(IDENTITY_SUFFIX)]);
     this.#wait = { signal: options.signal };
     const dest = this.#destPrefix;
+    // No key lies outside an empty prefix, so the mirror then leaves its own two keys out.
     if (
-      this.#identityKey !== null && equalBytes(this.#identityKey.subarray(0, dest.length), dest)
+      dest.length > 0 &&
+      equalBytes(dest, this.#identityKey?.subarray(0, dest.length) ?? EMPTY_BYTES)
     ) {
       throw new TypeError(
         "Cannot use a progressKey among the mirrored keys: choose one outside destPrefix",
       );
     }
+  }
+
+  /** The second line of the stored identity. */
+  get #prefixes(): string {
+    return JSON.stringify([this.prefix, this.#destPrefix].map((prefix) => latin1(prefix)));
   }
 
   /** Reads what earlier runs have stored. */
@@ -68,10 +75,12 @@ export class MirrorWriter {
     );
     const revision = Number(kv?.text() ?? 0);
     this.#storedIdentity = identity?.text() ?? "";
+    const [history, prefixes = this.#prefixes] = this.#storedIdentity.split("\n");
     return {
       revision: Number.isSafeInteger(revision) && revision > 0 ? revision : 0,
       storedAt: kv?.modRevision ?? 0,
-      identity: parseIdentity(this.#storedIdentity),
+      identity: parseIdentity(history),
+      isForeign: prefixes !== this.#prefixes,
     };
   }
 
@@ -80,7 +89,7 @@ export class MirrorWriter {
    * @param isOther Whether the stored revision belongs to another history.
    */
   async storeIdentity(identity: HistoryIdentity, isOther: boolean): Promise<void> {
-    const text = formatIdentity(identity);
+    const text = `${formatIdentity(identity)}\n${this.#prefixes}`;
     if (this.#identityKey === null || text === this.#storedIdentity && !isOther) return;
     const reset = isOther ? [op.delete(this.#progressKey!)] : [];
     await this.#commit([op.put(this.#identityKey, text), ...reset]);
@@ -134,7 +143,8 @@ export class MirrorWriter {
         : other === null
         ? -1
         : compareBytes(this.#destKey(kv.key), other.key);
-      yield [order <= 0 ? kv : null, order >= 0 ? other : null];
+      const isOwn = order > 0 && this.#isOwn(other!.key);
+      if (!isOwn) yield [order <= 0 ? kv : null, order >= 0 ? other : null];
       if (order <= 0) kv = await nextOf(sourceKeys);
       if (order >= 0) other = await nextOf(targetKeys);
     }
@@ -153,7 +163,16 @@ export class MirrorWriter {
   }
 
   #destKey(key: Uint8Array): Uint8Array {
-    return concatBytes([this.#destPrefix, key.subarray(this.prefix.length)]);
+    const destKey = concatBytes([this.#destPrefix, key.subarray(this.prefix.length)]);
+    if (!this.#isOwn(destKey)) return destKey;
+    throw new KvorumError(
+      "FAILED_PRECONDITION",
+      "cannot mirror: a key of the source would replace the progressKey; choose another one",
+    );
+  }
+
+  #isOwn(key: Uint8Array): boolean {
+    return [this.#progressKey, this.#identityKey].some((own) => own && equalBytes(own, key));
   }
 
   async #put({ key, value }: KeyValue): Promise<void> {
