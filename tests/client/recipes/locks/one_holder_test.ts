@@ -7,6 +7,7 @@ import {
   Lock,
   lock,
   LockBusyError,
+  OutcomeUnknownError,
   ReadLock,
   semaphore,
   Session,
@@ -70,6 +71,19 @@ for (const [name, call] of Object.entries(CALLS)) {
     await rejected;
   });
 }
+
+test("lock() repeats a release of unknown outcome, as after a short outage of etcd", async ({ client, pass }) => {
+  const result = lock(client, "reports", () => {
+    const resume = intercept(client, () => {
+      resume();
+      return Promise.reject(new OutcomeUnknownError("UNAVAILABLE", "the connection was lost"));
+    });
+    return "done";
+  });
+  await turn();
+  await pass(2_000);
+  assertEquals(await result, "done");
+});
 
 test("lock() notices the delete although its lease has another key", async ({ client }) => {
   const run = async ({ key }) => {
