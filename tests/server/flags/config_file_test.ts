@@ -113,7 +113,6 @@ x-tls: &tls { cert-file: cert, key-file: key, trusted-ca-file: ca }
 client-transport-security: { <<: *tls, allowed-hostname: [a.test], client-cert-auht: true }
 peer-transport-security: { <<: *tls, allowed-hostname: [] }
 ---
-name: second document
 `);
   const { name, clientPort, clientTls, peerTls, maintenance, notes } = options;
   assertEquals([name, options.checksDataAtStart, options.snapshotCatchUpEntries], [
@@ -240,6 +239,8 @@ Deno.test("parseServeOptions() refuses a file whose settings it does not read, e
     "\uFEFF# auth-root-password-file: secret\r\n": "is empty",
     "---\n": "is empty",
     "security:\n  root-password-file: secret": 'Unknown section "security"',
+    "tls: &unused { client-cert-auth: true }": 'Unknown section "tls"',
+    "{}\n---\nauth-root-password-file: secret": "a second YAML document",
     "auth: { enabled: true }": 'Unknown section "auth"',
     "accounts:\n  - name: root\n    password: secret": 'Unknown section "accounts"',
     "client-transport-security:\n  auth: { certificates: true }": "Unknown section",
