@@ -46,12 +46,12 @@ export function movingRangesOf(request: ExtendedTxnRequest): KeyRange[] {
 }
 
 /**
- * Changes the puts of a request to their final numbers. Those of one queue ascend in the order of
- * the request.
+ * Changes the puts of a request to their final numbers. Numbers of one length ascend in the order
+ * of the request, because they also order a queue's items against its records of the same revision.
  * @returns false if a numbering is invalid
  */
 export function renumber({ store }: MachineState, request: ExtendedTxnRequest): boolean {
-  const chosen = new Map<string, bigint>();
+  const chosen = new Map<number, bigint>();
   for (const txn of numberedTxnsOf(request)) {
     const ranges = numberedRangesOf(txn);
     if (ranges === null) return false;
@@ -60,12 +60,11 @@ export function renumber({ store }: MachineState, request: ExtendedTxnRequest): 
     const read = { ...ranges[0], sortOrder: SortOrder.DESCEND, limit: 1, keysOnly: true };
     const found = store.range(create(RangeRequest, read));
     if (typeof found === "string") return false;
-    const queue = latin1(before);
     const stored = found.kvs.map(({ key }) => numberAfter(key.subarray(before.length), end.length));
-    const number = [...stored, (chosen.get(queue) ?? -1n) + 1n]
+    const number = [...stored, (chosen.get(end.length) ?? -1n) + 1n]
       .reduce((a, b) => a > b ? a : b, BigInt(own));
     if (number >= BigInt(end)) continue;
-    chosen.set(queue, number);
+    chosen.set(end.length, number);
     const digits = latin1Bytes(String(number).padStart(end.length, "0"));
     for (const place of places) replaceAt(txn, place, digits);
   }

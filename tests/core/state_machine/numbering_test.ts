@@ -49,7 +49,7 @@ Deno.test("a numbered key follows the last key in its reach, whatever that key's
   }
 });
 
-Deno.test("all places get the number, and one transaction's numbers ascend per queue", () => {
+Deno.test("all places get the number, and one transaction's numbers ascend", () => {
   const machine = machineWith("q/300");
   const places = [place(0), place(1, 2), place(2, 1, true)];
   const success = [
@@ -64,7 +64,7 @@ Deno.test("all places get the number, and one transaction's numbers ascend per q
     "data/301/0": "a",
     "ids/200": "301.",
     "q/302": "b",
-    "r/100": "c",
+    "r/303": "c",
   });
 });
 

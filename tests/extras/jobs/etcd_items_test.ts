@@ -76,3 +76,12 @@ Deno.test("Queue() refuses an unknown option, and a text as etcdItems", () =>
     assertThrows(() => new Queue(client, "q", { etcd: true }), TypeError, "etcdItems");
     assertThrows(() => new Queue(client, "q", { etcdItems: "false" }), TypeError, "a boolean");
   }));
+
+Deno.test("counts() leaves out any number of records", () =>
+  withClient(async ({ client }) => {
+    const queue = new Queue(client, "q");
+    await queue.enqueue("job");
+    const ids = Array.from({ length: 1_100 }, (_, i) => 1879012345678900000n + BigInt(i));
+    await Promise.all(ids.map((id) => client.put(`q/${id}`, "record")));
+    assertEquals((await queue.counts()).waiting, 1);
+  }));

@@ -57,6 +57,26 @@ for (const [name, operation] of Object.entries(OPERATIONS)) {
   }
 }
 
+Deno.test("at level 7, the jobs of one transaction keep their order, with or without a jobId", () =>
+  withNext(async ({ client, connect }) => {
+    await new Queue(connect({ wallOffsetMs: 60_000 }), "q").enqueue("0");
+    const queue = new Queue(client, "q");
+    const jobs = numbers(6).slice(1).map((jobId, i) =>
+      queue.enqueueOp(jobId, i % 2 ? { jobId } : {})
+    );
+    await client.txn().do(...jobs).commit();
+    assertEquals(texts(await take(client, 6, { concurrency: 1 })), numbers(6));
+  }));
+
+Deno.test("an enqueueOp that is committed again is true only if it adds a job", () =>
+  withEachClaimer(async ({ client }) => {
+    const queue = new Queue(client, "q");
+    const txn = client.txn().do(queue.enqueueOp("job"));
+    let added = 0;
+    for (let i = 0; i < 4; i++) added += Number((await txn.commit()).results[0]);
+    assertEquals(added, (await queue.counts()).waiting);
+  }));
+
 Deno.test("a job that the store has placed is found, deduplicated and cancelled by its jobId", () =>
   withNext(async ({ client, connect }) => {
     const ahead = new Queue(connect({ wallOffsetMs: 60_000 }), "q");

@@ -87,11 +87,14 @@ function candidatesOf(
   // Only the worker knows whether its queue accepts such items.
   if (level >= OWN_JOBS_LEVEL && items.jobs.some(({ id }) => ETCD_ITEM.test(id))) return null;
   const arrivalOf = (job: WaitingJob) => recordOf(store, job)?.inOrder ? job.modRevision : 0;
+  // The numbers of one transaction's jobs ascend, whichever kind of key they have.
+  const byNumber = (a: Candidate, b: Candidate) =>
+    level < OWN_JOBS_LEVEL || a.arrival === 0 ? 0 : Number(a.id > b.id) - Number(a.id < b.id);
   const candidates = [
     ...ready.jobs.map((job) => candidateOf(job, false, arrivalOf(job))),
     ...due.jobs.map((job) => candidateOf(job, false, 0)),
     ...items.jobs.map((job) => candidateOf(job, true, job.modRevision)),
-  ].sort((a, b) => priorityOf(a) - priorityOf(b) || a.arrival - b.arrival);
+  ].sort((a, b) => priorityOf(a) - priorityOf(b) || a.arrival - b.arrival || byNumber(a, b));
   const mayHideUrgentJob = due.rest === "more" && priorityOf(candidates[0]) !== NO_PRIORITY;
   return mayHideUrgentJob ? null : { candidates, hasMore: rests.includes("more") };
 }

@@ -36,7 +36,7 @@ import { type IdPlace, orderedByStore } from "./store_order.ts";
 import { isWriting, type WriteBatch, writeInOrder } from "../../../client/recipes/write_batcher.ts";
 import { JobKeys, type TraceHeaders } from "../layout/keys.ts";
 import { currentTrace, sweepOldTracesOp, sweepTraces } from "../layout/traces.ts";
-import { nested } from "../layout/nested_txn.ts";
+import { nested, type NestedResult } from "../layout/nested_txn.ts";
 import { asWholeWrite } from "../../../client/calls/whole_write.ts";
 
 /**
@@ -152,7 +152,8 @@ export class Producer<T> {
       wire: store.wire,
       toResult(response) {
         const { succeeded, results } = store.toResult(response);
-        const last = succeeded ? (results[0] as RangeResult).kvs.at(0) : undefined;
+        if (!succeeded) return (results[0] as NestedResult).succeeded;
+        const last = (results[0] as RangeResult).kvs.at(0);
         if (last !== undefined) continueAfter(client, keys.items.idOf(last));
         return true;
       },
