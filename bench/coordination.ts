@@ -1,5 +1,5 @@
 /**
- * Watches, locks and concurrent puts on three members, beside three of etcd with its Go client.
+ * Watches, locks and concurrent calls on three members, beside three of etcd with its Go client.
  * Kvorum is driven by that client over gRPC, and by its own over WebSockets. The npm package etcd3
  * drives etcd too.
  *
@@ -36,6 +36,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   "lock-10": { kind: "locks", connections: 9, callers: 10, count: 300 },
   "lock-1000": { kind: "locks", connections: 9, callers: 1_000, count: 200 },
   puts: { kind: "puts", connections: 3, callers: 1_000, count: 30_000 },
+  gets: { kind: "gets", connections: 3, callers: 1_000, count: 30_000 },
 };
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
@@ -48,7 +49,7 @@ interface Servers {
   readonly history: () => Promise<number>;
 }
 
-/** The figures of one run. CPU time is per event, acquisition or put. */
+/** The figures of one run. CPU time is per event, acquisition or call. */
 type Result = Record<"rate" | "serverMicros" | "clientMicros", number>;
 
 await using stack = new AsyncDisposableStack();

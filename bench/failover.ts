@@ -1,10 +1,13 @@
 /**
  * The time from the leader's SIGKILL until a write through a surviving member succeeds.
  *
- * deno task bench failover [--storage deno-kv|file] [--rounds N] [--etcd PATH]
+ * deno task bench failover [--storage deno-kv|file] [--host serve|embedded] [--rounds N]
+ *     [--etcd PATH]
  *
- * The default is 40 rounds. With a path, it measures that etcd instead.
+ * The default is 40 rounds. With a path, it measures that etcd instead. Embedded members use the
+ * file log.
  */
+import { fileURLToPath } from "node:url";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
 import { ETCD, LocalCluster } from "../tests/support/local_cluster.ts";
@@ -12,12 +15,19 @@ import { median } from "./support/median.ts";
 
 /** A server may forward a write to the dead leader, so the client retries. */
 const ATTEMPT_MS = 250;
+const MEMBER = fileURLToPath(new URL("support/flagged_member.ts", import.meta.url));
 
 const rounds = Number(flag("rounds", "40"));
 const etcd = flag("etcd", "");
-await using cluster = etcd === ""
-  ? new LocalCluster(3, ["--storage", flag("storage", "file")])
-  : new LocalCluster(3, [], [etcd, ...ETCD.slice(1)]);
+const isEmbedded = flag("host", "serve") === "embedded";
+
+function newCluster(): LocalCluster {
+  if (etcd !== "") return new LocalCluster(3, [], [etcd, ...ETCD.slice(1)]);
+  if (isEmbedded) return new LocalCluster(3, [], [Deno.execPath(), "run", "-A", MEMBER]);
+  return new LocalCluster(3, ["--storage", flag("storage", "file")]);
+}
+
+await using cluster = newCluster();
 await cluster.start();
 
 const times: number[] = [];
@@ -33,7 +43,7 @@ for (let round = 0; round < rounds; round++) {
   while (await put() === null) continue;
   times.push(performance.now() - startMs);
   leader.start();
-  await leader.line("ready to serve", seen);
+  await leader.line(isEmbedded ? "serving client traffic" : "ready to serve", seen);
 }
 times.sort((a, b) => a - b);
 const figures = {

@@ -11,6 +11,7 @@ import { LocalCluster } from "../tests/support/local_cluster.ts";
 import { tempDirectory } from "../tests/support/temp_directory.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
+import { meterMainThread } from "./support/main_thread.ts";
 import { compared } from "./support/ratios.ts";
 
 const WRITERS = 64;
@@ -26,14 +27,7 @@ await using site = await Site.open({
 });
 await using chromium = await ChromiumPage.open(tempDirectory(), site.url);
 const { page } = chromium;
-const protocol = await page.context().newCDPSession(page);
-await protocol.send("Performance.enable", { timeDomain: "threadTicks" });
-
-/** The CPU time that the page's main thread has spent in tasks. */
-async function cpuMs(): Promise<number> {
-  const { metrics } = await protocol.send("Performance.getMetrics");
-  return 1_000 * metrics.find(({ name }) => name === "TaskDuration")!.value;
-}
+const cpuMs = await meterMainThread(chromium);
 
 async function measure(kind: "list" | "view"): Promise<{ cpuMs: number; longestMs: number }> {
   const prefix = `${crypto.randomUUID()}/`;

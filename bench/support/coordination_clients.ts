@@ -8,6 +8,7 @@ export type Acquire = () => Promise<() => Promise<unknown>>;
 /** One connection. */
 export interface Client {
   put(key: string, value: string): Promise<unknown>;
+  get(key: string): Promise<unknown>;
   count(prefix: string): Promise<number>;
   /** Watches a key or, from a revision above 0, a prefix. Resolves when the watch exists. */
   watch(key: string, revision: number, onEvents: (count: number) => void): Promise<void>;
@@ -32,6 +33,7 @@ export async function kvorumClient(
   const watches: Kvorum.Watch[] = [];
   return {
     put: (key, value) => client.put(key, value),
+    get: (key) => client.get(key),
     count: async (prefix) => (await client.range({ prefix }, { countOnly: true })).count,
     async watch(key, startRevision, onEvents) {
       const watch = client.watch(startRevision > 0 ? { prefix: key } : key, { startRevision });
@@ -64,6 +66,7 @@ export function etcd3Client(source: string, url: string): Client {
   const watchers: { cancel(): Promise<void> }[] = [];
   return {
     put: (key, value) => client.put(key).value(value).exec(),
+    get: (key) => client.get(key).buffer(),
     count: (prefix) => client.getAll().prefix(prefix).count(),
     async watch(key, revision, onEvents) {
       const builder = client.watch();

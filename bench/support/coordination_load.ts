@@ -44,6 +44,7 @@ const LOADS = {
   locks,
   "lock-calls": lockCalls,
   puts,
+  gets,
   tabs,
 };
 /** The connections or watches that a set-up opens together. */
@@ -163,6 +164,16 @@ function puts(pool: Client[], { key, callers, count }: Load): Promise<number> {
   return perSecond(count, () =>
     times(callers, async (i) => {
       while (sent < count) await pool[i % pool.length].put(`${key}${sent++}`, VALUE);
+    }));
+}
+
+/** Each caller repeats a linearizable get of one key. */
+async function gets(pool: Client[], { key, callers, count }: Load): Promise<number> {
+  await writer.put(key, VALUE);
+  let sent = 0;
+  return await perSecond(count, () =>
+    times(callers, async (i) => {
+      while (sent++ < count) await pool[i % pool.length].get(key);
     }));
 }
 

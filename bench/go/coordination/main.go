@@ -195,6 +195,18 @@ func puts(ctx context.Context, pool []*clientv3.Client, it load) float64 {
 	})
 }
 
+func gets(ctx context.Context, pool []*clientv3.Client, it load) float64 {
+	must(pool[0].Put(ctx, it.Key, value))
+	var sent atomic.Int64
+	return perSecond(it.Count, func() {
+		times(it.Callers, func(i int) {
+			for sent.Add(1) <= int64(it.Count) {
+				must(pool[i%len(pool)].Get(ctx, it.Key))
+			}
+		})
+	})
+}
+
 func tabs(ctx context.Context, writer *clientv3.Client, pool []*clientv3.Client, it load) int64 {
 	watches := make([]clientv3.WatchChan, len(pool))
 	inBatches(len(pool), func(i int) { watches[i] = watch(ctx, pool[i], it) })
@@ -251,6 +263,8 @@ func run(writer *clientv3.Client, it load) {
 		report(delay(ctx, writer, pool[0], it))
 	case "puts":
 		report(puts(ctx, pool, it))
+	case "gets":
+		report(gets(ctx, pool, it))
 	case "tabs":
 		report(tabs(ctx, writer, pool, it))
 	case "locks":
