@@ -164,7 +164,7 @@ export class BackupAttempts {
   async #add(destination: Destination, traits: DestinationTraits): Promise<BackupFile> {
     const { backend, spool, onSaved } = this.#host;
     const added = await addBackup(destination, this.#snapshot(destination), {
-      retention: DEFAULT_RETENTION,
+      retention: { ...DEFAULT_RETENTION, intervalMs: this.#settings.intervalMs },
       writer: "automatic",
       history: () => backupHistoryOf(backend),
       encrypt: await this.#settings.encryption(),

@@ -25,7 +25,7 @@ export function chooseBackup(
     const highest = files.reduce((best, file) => file.revision >= best.revision ? file : best);
     const lastBeforeRestarts = files.filter((_, at) => files[at + 1]?.followsRestart ?? true);
     const lastOfPast = files.findLast(({ timeMs }) => !isFuture(timeMs, wallMs));
-    const meant = [highest, lastOfPast, ...lastBeforeRestarts];
+    const meant = [highest, lastOfPast, ...lastBeforeRestarts, lastBeforeNames(files)];
     return files.filter((file) => meant.includes(file));
   });
   const hasFuture = listed.some(({ timeMs }) => isFuture(timeMs, wallMs));
@@ -37,9 +37,22 @@ export function chooseBackup(
     ? `the destination has ${histories.length} histories, as after a cluster has restarted empty`
     : hasFuture
     ? "a backup is dated in the future, so its writer's clock or this machine's is wrong"
+    : lastBeforeNames(histories[0]) !== undefined
+    ? "the backups from below feature level 7 may be of a cluster that has since restarted empty"
     : "a backup has a lower revision than an earlier one, as after a cluster has restarted empty";
   const lines = candidates.map((file) => `  ${locationOf(file.name)} (${describeBackup(file)})`);
   throw new CommandError(`Cannot choose a backup: ${cause}. Name one of:\n${lines.join("\n")}`);
+}
+
+/**
+ * The last backup whose name has no history, if only a cron job's backup follows it. A cluster that
+ * was raised to level 7 then looks like one that restarted empty at that level. A host that backs
+ * itself up would have recorded a restart.
+ */
+function lastBeforeNames(files: readonly BackupFile[]): BackupFile | undefined {
+  return files.findLast(({ origin }, at) =>
+    origin === null && files[at + 1]?.origin?.writer === "manual"
+  );
 }
 
 /** A backup's time, cluster and revision. */

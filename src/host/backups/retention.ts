@@ -9,6 +9,11 @@ export interface Retention {
   readonly newest: number;
   /** The number of days (UTC) whose last backup stays too. */
   readonly days: number;
+  /**
+   * The first backup of each of the `newest` last intervals stays too. Many instances that start
+   * together each take a backup, and those must not replace the earlier ones.
+   */
+  readonly intervalMs?: number;
 }
 
 /** Two days of hourly backups, and a month of daily ones. */
@@ -32,8 +37,9 @@ export function expiredBackups(
   const own = [...history.filter((it) => supersedes(added, it) && isPrunedBy(added, it)), added];
   const days = new Set([...new Set(own.map(dayOf))].reverse().slice(0, retention.days));
   const restarts = history.filter(({ followsRestart }) => followsRestart);
+  const firsts = firstOfEach(own, retention.intervalMs).slice(-retention.newest);
   return own.filter((file, at) => {
-    if (own.length - at <= retention.newest) return false;
+    if (own.length - at <= retention.newest || firsts.includes(file)) return false;
     const next = own[at + 1];
     // A falling revision shows that the cluster has lost writes. The backup before it is the last
     // with the lost data, and the one after it stays so that a restore sees the restart. That one
@@ -51,6 +57,13 @@ export function expiredBackups(
 function isPrunedBy({ origin }: BackupFile, file: BackupFile): boolean {
   if (file.origin === null) return origin?.writer !== "automatic";
   return file.origin.writer === origin?.writer;
+}
+
+/** The first backup of each interval that has one. */
+function firstOfEach(files: readonly BackupFile[], intervalMs: number | undefined): BackupFile[] {
+  if (intervalMs === undefined) return [];
+  const intervals = Map.groupBy(files, ({ timeMs }) => Math.floor(timeMs / intervalMs));
+  return [...intervals.values()].map(([first]) => first);
 }
 
 function dayOf({ timeMs }: BackupFile): number {

@@ -34,6 +34,16 @@ Deno.test("expiredBackups() keeps the newest 48, and the last of each of 30 days
   assertEquals(hoursOf(afterAdding(FORTY_DAYS)), KEPT_HOURS);
 });
 
+Deno.test("expiredBackups() keeps the hourly backups beside those of many instances at once", () => {
+  const burst = range(1, 60).map((at) => backupAt(960 + at / 1_000, 960));
+  const kept = afterAdding([...FORTY_DAYS, ...burst], {
+    ...DEFAULT_RETENTION,
+    intervalMs: HOUR_MS,
+  });
+  assertEquals(hoursOf(kept).filter((hour) => hour > 912 && hour < 960), range(913, 960));
+  assertEquals(hoursOf(kept).filter((hour) => hour > 960).length, 49);
+});
+
 Deno.test("expiredBackups() expires one day only, after a year's outage or a jump of the clock", () => {
   const listed = KEPT_HOURS.map((hour) => backupAt(hour, hour));
   const expired = expiredBackups(listed, backupAt(10_000, 960), DEFAULT_RETENTION);
@@ -131,6 +141,11 @@ Deno.test("chooseBackup() asks after an empty restart, although the revision has
   // A name of level 6 joins only the history that follows it.
   assertEquals(listedBy(backupAt(1, 5), old, emptied), [old.name, emptied.name]);
   assertEquals(choose(backupAt(1, 5), old), old);
+});
+
+Deno.test("chooseBackup() asks if only a cron job's backup follows those of level 6", () => {
+  const [old, next] = [backupAt(1, 21), named(backupAt(2, 41), "1", "manual")];
+  assertEquals(listedBy(old, next), [old.name, next.name]);
 });
 
 Deno.test("chooseBackup() follows a history through the replacement of every member", () => {
