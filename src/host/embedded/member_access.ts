@@ -5,6 +5,9 @@ import {
   requireAuthentication,
   withoutAnonymousAccess,
 } from "../../api/auth/closed_access.ts";
+import { routeOf } from "../../api/base_path.ts";
+import { notFound } from "../../api/gateway/responses.ts";
+import { withSite } from "../../api/site/site.ts";
 import { dataRoutes, probeRoutes, socketRoutes } from "../../api/http_protocols.ts";
 import type { HttpServiceSet } from "../../api/served_api.ts";
 import { type FetchHandler, type Route, ServingStack } from "../../api/serving_stack.ts";
@@ -20,7 +23,7 @@ import { refuseChannel } from "./waiting.ts";
 export class MemberAccess {
   /** Serves in-process connections and message ports, which only the program can create. */
   readonly inside: ChannelServer;
-  /** Serves HTTP and WebSockets. It ignores origins. */
+  /** Serves HTTP, WebSockets and the dashboard. It ignores origins. */
   readonly fetch: FetchHandler;
   readonly #outside: ServingStack<HttpServiceSet>;
   readonly #isExposed: () => boolean;
@@ -29,6 +32,7 @@ export class MemberAccess {
   constructor(member: Member, services: HttpServiceSet, peers: Route, allowsAnyone: boolean) {
     const status = authStatusOf(member);
     const retry: FetchHandler = (request) => this.fetch(request);
+    const dashboard = withSite((request) => Promise.resolve(notFound(routeOf(request))));
     this.inside = new ChannelServer(services);
     const served = allowsAnyone ? services : withoutAnonymousAccess(status, services);
     this.#outside = new ServingStack(served, [
@@ -37,6 +41,7 @@ export class MemberAccess {
       () => allowsAnyone ? () => null : requireAuthentication(status, retry),
       dataRoutes,
       socketRoutes(upgradeToWebSocket),
+      () => (_path, request) => dashboard(request),
     ]);
     this.fetch = this.#outside.fetch;
     this.#isExposed = () => !allowsAnyone && !status.isEnabled;

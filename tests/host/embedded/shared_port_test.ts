@@ -36,6 +36,13 @@ Deno.test("InProcessMember.fetch() serves clients and peers on one port, during 
   }
 });
 
+Deno.test("InProcessMember.fetch() serves the dashboard's page", async () => {
+  const options = { storage: memoryLogStore(), allowUnauthenticated: true };
+  await using member = await InProcessMember.open(options);
+  const response = await member.fetch(new Request("http://localhost/"));
+  assertEquals(response.headers.get("content-type"), "text/html; charset=utf-8");
+});
+
 Deno.test("InProcessMember.fetch() serves no peers without a secret, and open() rejects a weak one", async () => {
   await using member = await InProcessMember.open({ storage: memoryLogStore() });
   const response = await member.fetch(new Request("http://localhost/kvorum/peer"));
