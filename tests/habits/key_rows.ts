@@ -200,8 +200,12 @@ export const KEY_ROWS: Table = {
       fails: "no journal",
     }],
     ["an unset range", ({ client }) => K.listChanges(client), { fails: "range" }],
+    ["a prefix as text", ({ client }) => K.listChanges(client, "a/"), { fails: "{ prefix }" }],
   ],
   revert: [
+    ["a prefix as text", ({ client }) => K.revert(client, "a/", { to: 1 }), {
+      fails: "{ prefix }",
+    }],
     ["revert(range, 41)", ({ client }) => K.revert(client, { prefix: "a/" }, 41), {
       fails: "to, dryRun",
     }],

@@ -7,6 +7,7 @@ import { KvorumError } from "../errors.ts";
 import { callKeys } from "../kv/extended_txn.ts";
 import { type KeyRange, toInterval } from "../kv/key_range.ts";
 import { KeyValue } from "../kv/key_value.ts";
+import { refuseBarePrefix } from "./bare_prefix.ts";
 
 const DEFAULT_LIMIT = 100;
 /** By the numbers of `ChangeCause`. */
@@ -23,7 +24,7 @@ export interface RecordedChange {
   readonly at: Date | null;
   /**
    * The user who made it, followed by `/` and the subject if that user issued a scoped token for
-   * it. The program that embeds the store has no name, so its tokens show only their subject. It
+   * it. The program that embeds the store has no name, so its tokens show `/SUBJECT`. It
    * is empty for an expiry, without authentication, if `at` is null, and in a listing with a scoped
    * token.
    */
@@ -104,6 +105,7 @@ export async function listChanges(
   options: ListChangesOptions = {},
 ): Promise<ChangeListing> {
   checkClient(client);
+  refuseBarePrefix(range);
   options = checkCallOptions(options, { limit: "any", revision: "any" });
   const limit = atLeast(0, options.limit ?? DEFAULT_LIMIT, "limit") || Infinity;
   let revision = atLeast(0, options.revision ?? 0, "revision");

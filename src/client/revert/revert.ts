@@ -7,6 +7,7 @@ import { KvorumError } from "../errors.ts";
 import { type KeyRange, toExactInterval } from "../kv/key_range.ts";
 import { commitPlan } from "./commit.ts";
 import { planRevert, type RevertedKey, type RevertPlan } from "./plan.ts";
+import { refuseBarePrefix } from "../journal/bare_prefix.ts";
 
 /** A revert whose reads outlast its deadline still gets this many attempts. */
 const ATTEMPTS_MIN = 3;
@@ -71,6 +72,7 @@ export async function revert(
   options: RevertOptions,
 ): Promise<RevertResult> {
   checkClient(client);
+  refuseBarePrefix(range);
   options = checkCallOptions(options, { to: "any", dryRun: "boolean" });
   const { to, dryRun } = options;
   const isDate = Object.prototype.toString.call(to) === "[object Date]";

@@ -130,7 +130,7 @@ Deno.test("a journal agrees with the model, in memory and in pages, and both sto
         for (const machine of [memory, paged]) machine.apply(entry);
         const isExpiry = command.kind === make.leaseExpire({}).kind;
         const deletion = isExpiry ? ChangeCause.EXPIRY : ChangeCause.DELETE;
-        model.note(memory, { atMs: stamp.atMs, by: stamp.subject, deletion });
+        model.note(memory, { atMs: stamp.atMs, by: `/${stamp.subject}`, deletion });
         assertEquals(snapshotOf(paged.journals), snapshotOf(memory.journals));
         if (restart < 2) assertAgrees(restart === 0 ? memory : paged, model, seen);
       }

@@ -109,13 +109,19 @@ Deno.test("a time selects the revision before the first later change", () => {
   assertEquals(revisions, [0, 1, 1, 3, 3, 4]);
 });
 
+Deno.test("a time selects no revision if a wrong clock has put it after a later change", () => {
+  const machine = journaled();
+  applyAll(machine, at(500_000, putText("f/a", "broken")), at(2_000, putText("f/other", "")));
+  assertEquals([400_000, 500_000].map((atMs) => past(machine, { atMs }).revision), [0, 3]);
+});
+
 Deno.test("a change without a stamp has no time or author, and leaves nearby times in doubt", () => {
   const machine = journaled();
   const named = { ...putText("f/a", "1"), stamp: callerStamp(2_000, "ann") };
   applyAll(machine, named, putText("f/a", "2"), at(4_000, putText("f/a", "3")));
   assertEquals(listed(machine).map(({ atMs, by }) => [atMs, by]), [[4_000, ""], [0, ""], [
     2_000,
-    "ann",
+    "/ann",
   ]]);
   assertEquals([1_500, 3_000, 4_000].map((atMs) => past(machine, { atMs }).revision), [1, 0, 4]);
 });

@@ -156,7 +156,8 @@ export class JournalTable implements SnapshotPart, StoreListener {
   #headFor(journal: Journal, revision: number): EntryHead {
     const { stamp } = this;
     // Without a stamp, the user may only have issued the author's token.
-    const name = stamp === undefined ? "" : [this.#user, stamp.subject].filter(Boolean).join("/");
+    // Safety: a subject always follows a slash, so that it cannot pass for a user.
+    const name = stamp === undefined ? "" : this.#user + (stamp.subject && `/${stamp.subject}`);
     if (name !== this.#author.name) this.#author = { name, bytes: encodeUtf8(name) };
     return {
       kind: this.#isLeaseExpiry || stamp?.isExpiry ? EntryKind.Expiry : EntryKind.Write,

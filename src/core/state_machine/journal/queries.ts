@@ -7,7 +7,7 @@ import {
   type PastKey,
   type PastRequest,
 } from "../../../proto/journal.ts";
-import { keyInterval } from "../../mvcc/key_interval.ts";
+import { type KeyInterval, keyInterval } from "../../mvcc/key_interval.ts";
 import type { MvccStore } from "../../mvcc/store.ts";
 import { EntryKind, type StoredChange, UNKNOWN_TIME } from "./entry.ts";
 import type { EntryCursor } from "./entry_cursor.ts";
@@ -88,14 +88,17 @@ export function pastOf(
 
 /**
  * The revision just before the first change of a range after a time. It is 0 if that change may
- * have been evicted, or if a change without a time may lie on either side.
+ * have been evicted, or if a change without a time may lie on either side. It is also 0 if wrong
+ * clocks have put a later time before an earlier one.
  */
 function revisionAt(journal: Journal, currentRevision: number, request: PastRequest): number {
   let revision = currentRevision;
   let isInDoubt = false;
   const interval = keyInterval(request.key, request.rangeEnd);
   for (const entry = journal.newestFirst(); entry.next();) {
-    if (entry.atMs !== UNKNOWN_TIME && entry.atMs <= request.atMs) return isInDoubt ? 0 : revision;
+    if (entry.atMs !== UNKNOWN_TIME && entry.atMs <= request.atMs) {
+      return isInDoubt || hasOlderChangeAfter(entry, interval, request.atMs) ? 0 : revision;
+    }
     // This entry is later than the time, and so is every one after it.
     if (entry.atMs !== UNKNOWN_TIME) isInDoubt = false;
     if (entry.kind !== EntryKind.TooLarge && entry.changesIn(interval).length === 0) continue;
@@ -104,6 +107,19 @@ function revisionAt(journal: Journal, currentRevision: number, request: PastRequ
   }
   const { sinceMs } = journal.start;
   return isInDoubt || sinceMs === UNKNOWN_TIME || sinceMs > request.atMs ? 0 : revision;
+}
+
+/** Moves the cursor through the older entries. */
+function hasOlderChangeAfter(
+  entry: EntryCursor,
+  interval: KeyInterval | null,
+  atMs: number,
+): boolean {
+  while (entry.next()) {
+    if (entry.atMs === UNKNOWN_TIME || entry.atMs <= atMs) continue;
+    if (entry.kind === EntryKind.TooLarge || entry.changesIn(interval).length > 0) return true;
+  }
+  return false;
 }
 
 function changeOf(entry: EntryCursor, { key, before, after }: StoredChange): JournalChange {
