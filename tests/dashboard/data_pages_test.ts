@@ -454,6 +454,9 @@ Deno.test("The dashboard manages keys and jobs", { ignore: lacks("chromium") }, 
     };
     await find(MARKUP);
     await button("Reschedule").click();
+    await page.getByLabel("Run at").fill("21000-06-15T09:00");
+    await button("Save").click();
+    await page.locator("[name=at]:out-of-range").waitFor();
     await page.getByLabel("Run at").fill("2100-06-15T09:00");
     assertEquals(await axeViolations(page), []);
     await button("Save").click();

@@ -1,8 +1,9 @@
 // Checks the page's text for Deno KV keys and values against Deno's own codecs.
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { serialize } from "node:v8";
-import { keyText } from "../../src/dashboard/databases/key_text.ts";
+import { keyText, parseKeyText } from "../../src/dashboard/databases/key_text.ts";
 import { valueText } from "../../src/dashboard/databases/value_text.ts";
+import { encodeKey } from "../../src/extras/deno_kv/keys.ts";
 import { ValueEncoding } from "../../src/proto/kv_connect.ts";
 import { SeededPrng } from "../../src/base/prng.ts";
 
@@ -97,4 +98,11 @@ Deno.test("valueText() reports an unreadable value and never throws", () => {
     bytes[2 + prng.between(0, bytes.length - 2)] = prng.between(0, 256);
     assertEquals(typeof valueText(ValueEncoding.V8, bytes), "string");
   }
+});
+
+Deno.test("parseKeyText() reads what keyText() writes", () => {
+  const key = ['a", ]n', -1.5e-9, -0, NaN, -Infinity, -7n, true, Uint8Array.of(0, 255)];
+  assertEquals(parseKeyText(keyText(encodeKey(key))), key);
+  assertEquals(["", "[]", "a b"].map(parseKeyText), [[], [], ["a b"]]);
+  assertThrows(() => parseKeyText("[users]"), SyntaxError, "such as");
 });

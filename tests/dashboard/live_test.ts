@@ -61,6 +61,17 @@ Deno.test("measure() reports rates, and ignores a member that restarted", () => 
   assertEquals(measure([restarted]).putsPerS, null);
 });
 
+Deno.test("measure() does not count a member's catching up as traffic", () => {
+  const at = (count: number) =>
+    new MemberMetrics(
+      `etcd_mvcc_put_total ${count}\netcd_debugging_mvcc_current_revision ${count}\n`,
+    );
+  const grown = (from: number, to: number) => {
+    return { metrics: at(to), atMs: 1_000, before: { metrics: at(from), atMs: 0 } };
+  };
+  assertEquals(measure([grown(100, 905), grown(900, 905)]).putsPerS, 5);
+});
+
 Deno.test("shortNames() gives every member a unique name", () => {
   const names = shortNames([
     { id: 1n, name: "n1" },

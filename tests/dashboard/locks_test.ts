@@ -13,7 +13,7 @@ Deno.test("findLocks() lists holders and waiters, and no other key under a lock'
     await until(async () => await countBelow(client, "card/") === 3);
     for (const session of [first, second]) await ReadLock.acquire(session, "shelf");
 
-    const { locks } = await findLocks(client, []);
+    const { items: locks } = await findLocks(client, []);
     assertEquals(
       locks.map(({ name, contenders }) => [name, ...contenders.map(({ isHolder }) => isHolder)]),
       [["card", true, false], ["shelf", true, true]],

@@ -78,7 +78,9 @@ Deno.test("The dashboard manages users, and shows each user only their own data"
       await page.getByText("Authentication is disabled").waitFor();
       await assertAccessible();
       await page.getByLabel("Password for root").fill(PASSWORDS.root);
+      await page.getByLabel("Repeat the password").first().fill(PASSWORDS.root);
       await press("Enable authentication");
+      await press("Yes, enable authentication");
       await page.getByText("Authentication is enabled").waitFor();
       await button("Sign out").waitFor();
     });
@@ -100,6 +102,7 @@ Deno.test("The dashboard manages users, and shows each user only their own data"
       await button("Revoke all keys from role shop").waitFor({ state: "detached" });
       await field("New user").fill("ann");
       await page.getByLabel("Password", { exact: true }).fill("not this");
+      await page.getByLabel("Repeat the password").fill("not this");
       await press("Add user");
       await page.getByLabel("Grant ann a role").selectOption("shop");
       await press("Grant role shop to ann");
@@ -107,6 +110,7 @@ Deno.test("The dashboard manages users, and shows each user only their own data"
       const row = page.getByRole("listitem").filter({ hasText: "ann" });
       await row.getByRole("button", { name: "Change password" }).click();
       await page.getByLabel("New password for ann").fill(PASSWORDS.ann);
+      await row.getByLabel("Repeat the password").fill(PASSWORDS.ann);
       await press("Set password");
       await page.getByLabel("New password for ann").waitFor({ state: "detached" });
       await assertAccessible();

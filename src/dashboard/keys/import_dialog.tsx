@@ -148,6 +148,11 @@ export function ImportDialog({ context, onClose }: PrefixDialogProps): VNode {
             label={overwrite ? "Keys to overwrite" : "Keys with another value, to skip"}
             keys={counts?.keys.different ?? []}
           />
+          {overwrite && (
+            <p class="hint">
+              Each overwritten key loses its lease. It expires only if the file gives it a TTL.
+            </p>
+          )}
           {counts !== null && counts.different > 0 && (
             <label class="inline">
               <input

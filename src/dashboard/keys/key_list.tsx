@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { latin1 } from "../../base/bytes.ts";
 import { formatExact } from "../ui/units.ts";
-import { keyToText } from "../../base/key_text.ts";
+import { keyLabel } from "../databases/key_text.ts";
 
 const NAMED_KEYS_MAX = 200;
 
@@ -9,7 +9,7 @@ interface KeyListProps {
   readonly label: string;
   readonly keys: readonly Uint8Array[];
   /** Makes each key a link. */
-  readonly hrefOf?: (name: string) => string;
+  readonly hrefOf?: (key: Uint8Array) => string;
 }
 
 /** Names the keys that an action affects, or nothing if there are none. */
@@ -22,7 +22,7 @@ export function KeyList({ label, keys, hrefOf }: KeyListProps): VNode | null {
       <ul class="named-keys" aria-label={label} tabIndex={0}>
         {keys.slice(0, NAMED_KEYS_MAX).map((key) => (
           <li key={latin1(key)} class="key-name">
-            {hrefOf ? <a href={hrefOf(keyToText(key))}>{keyToText(key)}</a> : keyToText(key)}
+            {hrefOf ? <a href={hrefOf(key)}>{keyLabel(key)}</a> : keyLabel(key)}
           </li>
         ))}
         {unnamed > 0 && <li class="hint">and {formatExact(unnamed)} more</li>}

@@ -3,6 +3,7 @@ import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { formatBytes } from "../../base/format_bytes.ts";
 import { CompactedError, type KeyValue, type KvorumClient } from "../../client/mod.ts";
+import { isDatabaseKey } from "../databases/key_text.ts";
 import { contains, editableRanges, readableRanges } from "../session/permitted_ranges.ts";
 import { Dialog } from "../ui/dialog.tsx";
 import { reasonOf, useAttempt, useFocus, usePolledQuery } from "../ui/hooks.ts";
@@ -95,7 +96,13 @@ export function KeyPane({ context, target, showsHistory }: KeyPaneProps): VNode 
   return (
     <section class="pane" aria-labelledby="pane-title">
       <PaneTitle context={context} title={name} />
-      {!mayRead && <Problem text="Your roles do not grant read access to this key." />}
+      {!mayRead && (
+        <Problem
+          text={isDatabaseKey(target)
+            ? "This key belongs to a Deno KV database, which root can browse under Databases."
+            : "Your roles do not grant read access to this key."}
+        />
+      )}
       {mayRead && problem !== "" && (
         <div class="actions">
           <Problem text={problem} />

@@ -1,6 +1,8 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { KvorumClient } from "../../client/mod.ts";
+import { keyToText } from "../../base/key_text.ts";
+import { isDatabaseKey } from "../databases/key_text.ts";
 import { KeyList } from "../keys/key_list.tsx";
 import { Dialog } from "../ui/dialog.tsx";
 import { useAttempt, useFocus, usePolledQuery } from "../ui/hooks.ts";
@@ -13,11 +15,12 @@ interface LeasePaneProps {
   readonly client: KvorumClient;
   /** In hexadecimal. */
   readonly id: string;
+  readonly closeHref: string;
   readonly onRevoked: () => void;
 }
 
 /** One lease with its keys, and its revocation. Mount it anew for another lease. */
-export function LeasePane({ client, id, onRevoked }: LeasePaneProps): VNode {
+export function LeasePane({ client, id, closeHref, onRevoked }: LeasePaneProps): VNode {
   const read = async () => await readLease(client, parseLeaseId(id));
   const { data, problem, refresh } = usePolledQuery(read, [client], LEASES_POLL_MS);
   const [isAsking, setAsking] = useState(false);
@@ -37,7 +40,7 @@ export function LeasePane({ client, id, onRevoked }: LeasePaneProps): VNode {
     <section aria-labelledby="lease-title">
       <div class="pane-title">
         <h2 id="lease-title" ref={heading} tabIndex={-1}>Lease {id}</h2>
-        <a href={hrefOf("leases")}>Close</a>
+        <a href={closeHref}>Close</a>
       </div>
       {!revoking.isBusy && !isRevoked && <Problem text={problem} />}
       {data !== null && lease === null && (
@@ -48,7 +51,7 @@ export function LeasePane({ client, id, onRevoked }: LeasePaneProps): VNode {
       {lease !== null && (
         <>
           <p>{lease.remainingSeconds} of {lease.ttlSeconds} s left, {counted}</p>
-          <KeyList label="Attached keys" keys={keys} hrefOf={(key) => hrefOf("keys", { key })} />
+          <KeyList label="Attached keys" keys={keys} hrefOf={hrefOfKey} />
           <div class="actions">
             <button type="button" class="bad" onClick={() => refresh().then(() => setAsking(true))}>
               Revoke lease
@@ -80,4 +83,8 @@ export function LeasePane({ client, id, onRevoked }: LeasePaneProps): VNode {
       )}
     </section>
   );
+}
+
+function hrefOfKey(key: Uint8Array): string {
+  return isDatabaseKey(key) ? hrefOf("databases") : hrefOf("keys", { key: keyToText(key) });
 }

@@ -1,13 +1,9 @@
 import { formatId } from "../../base/ids.ts";
 import { type KvorumClient, KvorumError } from "../../client/mod.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { readKeys } from "../keys/key_listing.ts";
+import { scanKeys } from "../keys/key_listing.ts";
 import type { Span } from "../session/permitted_ranges.ts";
+import { type Page, pageOf } from "../ui/pager.tsx";
 
-/** Each lease costs a request, so only this many are inspected. */
-const LEASES_MAX = 50;
-/** The most keys that are read to find the leases of a user who may not list them. */
-export const SCANNED_KEYS_MAX = 10_000;
 /** The interval at which the page reads leases again. */
 export const LEASES_POLL_MS = 3_000;
 /** The options of each polled request. */
@@ -23,33 +19,32 @@ export interface LeaseRow {
   readonly keys: readonly Uint8Array[] | null;
 }
 
-/** A list of the leases that the user may inspect, truncated if there are many. */
-export interface LeaseOverview {
-  readonly leaseCount: number;
-  /** Whether only the first {@linkcode SCANNED_KEYS_MAX} readable keys were checked for leases. */
-  readonly isPartial: boolean;
-  readonly leases: readonly LeaseRow[];
-}
-
 /**
- * Reads the overview.
+ * Reads one page of the leases that the user may inspect, in the order of their IDs.
  * @param readable The keys that the user may read.
  * @throws {KvorumError} without a quorum
  */
 export async function readLeases(
   client: KvorumClient,
   readable: readonly Span[],
-): Promise<LeaseOverview> {
+  requestedPage: string | undefined,
+  signal: AbortSignal,
+): Promise<Page<LeaseRow>> {
+  const listed = await listLeases(client);
+  const keysByLease = listed === undefined ? await leasesOfKeys(client, readable, signal) : null;
+  const ids = listed ?? [...keysByLease?.keys() ?? []];
+  const page = pageOf(ids.toSorted((a, b) => a < b ? -1 : 1), requestedPage);
+  const leases = await permitted(
+    page.items.map((id) => readLease(client, id, keysByLease?.get(id))),
+  );
+  return { ...page, items: leases.filter(({ remainingSeconds }) => remainingSeconds >= 0) };
+}
+
+/** The IDs of all leases, or undefined if the store does not list them for this user. */
+export async function listLeases(client: KvorumClient): Promise<readonly bigint[] | undefined> {
   // As in etcd, listing leases takes read access to the keys of all of them.
   const [listed] = await permitted([client.leases.list(WAIT).catch(ignoreTooMuch)]);
-  const { keysByLease, isPartial } = listed === undefined
-    ? await leasesOfKeys(client, readable)
-    : { keysByLease: null, isPartial: false };
-  const ids = listed ?? [...keysByLease?.keys() ?? []];
-  const leases = (await permitted(
-    ids.slice(0, LEASES_MAX).map((id) => readLease(client, id, keysByLease?.get(id))),
-  )).filter(({ remainingSeconds }) => remainingSeconds >= 0);
-  return { leaseCount: ids.length, isPartial, leases };
+  return listed;
 }
 
 /**
@@ -80,15 +75,21 @@ function ignoreTooMuch(error: unknown): undefined {
 }
 
 /** Finds the leases that are attached to readable keys. */
-async function leasesOfKeys(client: KvorumClient, readable: readonly Span[]) {
-  const kvs = await readKeys(client, readable, EMPTY_BYTES, SCANNED_KEYS_MAX + 1);
+export async function leasesOfKeys(
+  client: KvorumClient,
+  readable: readonly Span[],
+  signal?: AbortSignal,
+): Promise<Map<bigint, Uint8Array[]>> {
   const keysByLease = new Map<bigint, Uint8Array[]>();
-  for (const { key, lease } of kvs) {
-    if (lease === 0n) continue;
-    if (!keysByLease.has(lease)) keysByLease.set(lease, []);
-    keysByLease.get(lease)?.push(key);
+  for await (const kvs of scanKeys(client, readable, { signal })) {
+    for (const { key, lease } of kvs) {
+      if (lease === 0n) continue;
+      if (!keysByLease.has(lease)) keysByLease.set(lease, []);
+      // A view would keep the whole response in memory.
+      keysByLease.get(lease)?.push(key.slice());
+    }
   }
-  return { keysByLease, isPartial: kvs.length > SCANNED_KEYS_MAX };
+  return keysByLease;
 }
 
 /** The results of the reads that the user's roles allow. */

@@ -246,8 +246,9 @@ export class LiveCluster implements AsyncDisposable {
   /** Appends a sample of the members' metrics. */
   #measure(): void {
     const scrapes = [...this.#known.values()].flatMap(({ live }) => live.scrapes ?? []);
-    if (scrapes.length === 0) return;
     const { members, samples } = this.#report;
+    // An outage gets samples too, or the page would show the last figures as current.
+    if (scrapes.length === 0 && samples.length === 0) return;
     const running = members.filter(({ state }) => state === "running");
     // Only the short names are sure to be unique.
     const areUnique = new Set(members.map(({ fullName }) => fullName)).size === members.length;

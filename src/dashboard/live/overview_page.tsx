@@ -64,7 +64,9 @@ function Figures({ report }: { readonly report: ClusterReport }): VNode {
   const rates = [sample?.readsPerS, sample?.putsPerS, sample?.deletesPerS].filter((rate) =>
     typeof rate === "number"
   );
-  const latencyMs = samples.findLast(({ writes }) => writes.p99Ms !== null)?.writes.p99Ms ?? null;
+  // The latency of the latest writes, unless an outage has followed them.
+  const timed = samples.findLast(({ writes, keys }) => writes.p99Ms !== null || keys === null);
+  const latencyMs = timed?.writes.p99Ms ?? null;
   const keys = sample?.keys ?? null;
   // The member that is closest to its quota raises the alarm first.
   const shareOf = ({ dbBytes, quotaBytes }: typeof peers[number]) =>

@@ -25,6 +25,8 @@ export interface PlotProps {
   /** Seconds since 1970, ascending. */
   readonly times: readonly number[];
   readonly lines: readonly PlotSeries[];
+  /** Whether a line continues across unknown values. */
+  readonly spansGaps?: boolean;
   /** Writes a value with its unit. */
   readonly format: (value: number) => string;
 }
@@ -108,7 +110,11 @@ function colorOf(line: number): string {
 }
 
 /** Colours are resolved at each draw, so that they follow the colour scheme. */
-function optionsOf(width: number, { lines, format }: PlotProps, palette: Palette): UPlot.Options {
+function optionsOf(
+  width: number,
+  { lines, format, spansGaps = false }: PlotProps,
+  palette: Palette,
+): UPlot.Options {
   const color = (name: string) => () => palette.get(name);
   const axis = {
     stroke: color("--muted"),
@@ -140,8 +146,7 @@ function optionsOf(width: number, { lines, format }: PlotProps, palette: Palette
         dash: i % 2 === 0 ? [] : DASH_PX,
         width: 2,
         points: { show: false },
-        // Latencies are unknown while there are no writes.
-        spanGaps: true,
+        spanGaps: spansGaps,
       })),
     ],
   };

@@ -27,11 +27,14 @@ function plotsOf(samples: readonly Sample[]): Omit<PlotProps, "times">[] {
     }));
     return { title, format, lines };
   };
-  const latency = (title: string, read: (sample: Sample) => Latency) =>
-    plot(title, formatMs, {
+  const latency = (title: string, read: (sample: Sample) => Latency) => ({
+    ...plot(title, formatMs, {
       p50: (sample) => read(sample).p50Ms,
       p99: (sample) => read(sample).p99Ms,
-    });
+    }),
+    // Latencies are unknown while there are no writes.
+    spansGaps: true,
+  });
   const members = [...samples.at(-1)!.lag.keys()];
   return [
     plot("Requests per second", formatCount, {

@@ -38,18 +38,23 @@ export interface ScrapePair {
 export type Measured = Omit<Sample, "atMs" | "lag" | "leaderChanges">;
 
 /**
- * Combines the members' metrics. Every member applies every write, so writes and sizes take the
- * maximum. Reads, watches and latencies are per member, and are added up.
+ * Combines the members' metrics. Every member applies every write, so sizes take the maximum, and
+ * writes come from the member that was furthest ahead: one that catches up also applies old writes.
+ * Reads, watches and latencies are per member, and are added up.
  */
 export function measure(scrapes: readonly ScrapePair[]): Measured {
-  const rates = (name: string) =>
-    scrapes.map((one) => rateOf(one, name)).filter((rate) => rate !== null);
+  const rates = (name: string, of = scrapes) =>
+    of.map((one) => rateOf(one, name)).filter((rate) => rate !== null);
+  const startOf = ({ before }: ScrapePair) =>
+    before.metrics.value("etcd_debugging_mvcc_current_revision");
+  const newest = max(scrapes.map(startOf));
+  const ahead = scrapes.filter((one) => startOf(one) === newest);
   const values = (name: string) => scrapes.map(({ metrics }) => metrics.value(name));
   return {
     readsPerS: sum(rates("etcd_mvcc_range_total")),
-    putsPerS: max(rates("etcd_mvcc_put_total")),
-    deletesPerS: max(rates("etcd_mvcc_delete_total")),
-    txnsPerS: max(rates("etcd_mvcc_txn_total")),
+    putsPerS: max(rates("etcd_mvcc_put_total", ahead)),
+    deletesPerS: max(rates("etcd_mvcc_delete_total", ahead)),
+    txnsPerS: max(rates("etcd_mvcc_txn_total", ahead)),
     writes: latencyOf(scrapes, "kvorum_write_duration_seconds"),
     syncs: latencyOf(scrapes, "etcd_disk_wal_fsync_duration_seconds"),
     keys: max(values("etcd_debugging_mvcc_keys_total")),

@@ -7,11 +7,12 @@ import { textToKey } from "../../base/key_text.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { toText } from "../../client/data.ts";
 import { type KvorumClient, type LockMode, queryLock } from "../../client/mod.ts";
-import { type LeaseRow, parseLeaseId, permitted, readLeases, WAIT } from "../leases/leases.ts";
+import { leasesOfKeys, listLeases, permitted, readLease, WAIT } from "../leases/leases.ts";
 import type { Span } from "../session/permitted_ranges.ts";
+import { type Page, pageOf } from "../ui/pager.tsx";
 
-/** Each lock costs a request, so only this many are read. */
-const LOCKS_MAX = 50;
+/** Each lease costs a request. With more than this many, the keys are scanned instead. */
+const INSPECTED_LEASES_MAX = 200;
 /** The most holders and waiters that are read per lock. */
 const QUEUE_MAX = 20;
 /** An election candidate's value can be much longer than a lock's label. */
@@ -40,20 +41,41 @@ export interface LockQueue {
   readonly more: boolean;
 }
 
-/**
- * Finds locks among the leases on the Leases page, and reports whether the result may be
- * incomplete.
- */
+/** One page of the locks, in the order of their names. */
+export interface FoundLocks extends Page<LockQueue> {
+  /** Whether a lock was left out because its name is not UTF-8. */
+  readonly hasBinaryNames: boolean;
+}
+
+/** Finds all locks that the user may read, and reads one page of them. */
 export async function findLocks(
   client: KvorumClient,
   readable: readonly Span[],
-): Promise<{ locks: LockQueue[]; isPartial: boolean }> {
-  const { leases, leaseCount, isPartial } = await readLeases(client, readable);
-  const names = [...new Set(leases.flatMap(lockNamesOf))].sort();
-  const locks = await permitted(names.slice(0, LOCKS_MAX).map((name) => readLock(client, name)));
-  const hasBinaryKeys = leases.some(({ keys }) => keys?.some((key) => !isText(key)));
-  const isCut = leaseCount > leases.length || names.length > LOCKS_MAX;
-  return { locks, isPartial: isPartial || isCut || hasBinaryKeys };
+  requestedPage?: string,
+  signal?: AbortSignal,
+): Promise<FoundLocks> {
+  const keysByLease = await keysOfFewLeases(client) ?? await leasesOfKeys(client, readable, signal);
+  const contenders = [...keysByLease].flatMap(([lease, keys]) =>
+    keys.flatMap((key) => {
+      const name = lockNameOf(toText(key), lease);
+      return name === undefined ? [] : { name, isShown: isText(key) };
+    })
+  );
+  const names = new Set(contenders.filter(({ isShown }) => isShown).map(({ name }) => name));
+  const page = pageOf([...names].sort(), requestedPage);
+  const items = await permitted(page.items.map((name) => readLock(client, name)));
+  return { ...page, items, hasBinaryNames: contenders.some(({ isShown }) => !isShown) };
+}
+
+/** The keys of every lease, or null if the store does not list them all in a few requests. */
+async function keysOfFewLeases(
+  client: KvorumClient,
+): Promise<Map<bigint, readonly Uint8Array[]> | null> {
+  const ids = await listLeases(client);
+  if (ids === undefined || ids.length > INSPECTED_LEASES_MAX) return null;
+  const leases = await permitted(ids.map((id) => readLease(client, id)));
+  if (leases.length < ids.length || leases.some(({ keys }) => keys === null)) return null;
+  return new Map(leases.map(({ keys }, i) => [ids[i], keys ?? []]));
 }
 
 /**
@@ -80,12 +102,9 @@ function isText(key: Uint8Array): boolean {
 }
 
 /** As in etcd, each contender for the lock NAME owns the key NAME/LEASE. */
-function lockNamesOf({ id, keys }: LeaseRow): string[] {
-  const suffixes = [`/${id}`, `/${parseLeaseId(id)}`];
-  return (keys ?? []).filter(isText).map(toText).flatMap((key) => {
-    const suffix = suffixes.find((each) => key.endsWith(each));
-    return suffix === undefined ? SHARED_KEY.exec(key)?.[1] ?? [] : key.slice(0, -suffix.length);
-  });
+function lockNameOf(key: string, lease: bigint): string | undefined {
+  const suffix = [`/${formatId(lease)}`, `/${lease}`].find((each) => key.endsWith(each));
+  return suffix === undefined ? SHARED_KEY.exec(key)?.[1] : key.slice(0, -suffix.length);
 }
 
 /** Reads one lock. Its oldest contender holds it, as do all readers ahead of the first writer. */

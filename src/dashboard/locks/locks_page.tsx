@@ -6,6 +6,7 @@ import { LEASES_POLL_MS } from "../leases/leases.ts";
 import type { PageProps } from "../page_props.ts";
 import { readableRanges } from "../session/permitted_ranges.ts";
 import { usePolledQuery } from "../ui/hooks.ts";
+import { pageOf, Pager } from "../ui/pager.tsx";
 import { hrefOf } from "../ui/route.ts";
 import { Table } from "../ui/table.tsx";
 import { findLocks, type LockQueue, lookUpLocks } from "./locks.ts";
@@ -16,12 +17,13 @@ export function LocksPage(props: PageProps): VNode {
   return <Locks key={props.params.name} {...props} />;
 }
 
-function Locks({ client, principal, params: { name } }: PageProps): VNode {
-  const read = async () =>
+function Locks({ client, principal, params }: PageProps): VNode {
+  const { name, page } = params;
+  const read = async (signal: AbortSignal) =>
     name === undefined
-      ? await findLocks(client, readableRanges({ all: true }, principal))
-      : { locks: await lookUpLocks(client, name), isPartial: false };
-  const { data, problem } = usePolledQuery(read, [client, principal, name], LEASES_POLL_MS);
+      ? await findLocks(client, readableRanges({ all: true }, principal), page, signal)
+      : { ...pageOf(await lookUpLocks(client, name), page), hasBinaryNames: false };
+  const { data, problem } = usePolledQuery(read, [client, principal, name, page], LEASES_POLL_MS);
   return (
     <main>
       <section class="leases locks" aria-labelledby="locks-title">
@@ -36,17 +38,20 @@ function Locks({ client, principal, params: { name } }: PageProps): VNode {
           <button type="submit">Show</button>
         </form>
         {problem !== "" && <p class="news failed">Cannot refresh: {problem}</p>}
-        {data?.locks.map((lock) => <Queue key={lock.name} {...lock} />)}
-        {problem === "" && data?.locks.length === 0 && (
+        {data === null
+          ? problem === "" && <p class="hint">Searching…</p>
+          : <Pager page={data} route={{ page: "locks", params }} />}
+        {data?.items.map((lock) => <Queue key={lock.name} {...lock} />)}
+        {problem === "" && data?.total === 0 && (
           <p class="hint">
             No held locks were found.
           </p>
         )}
-        {!!data?.locks.length && (
+        {!!data?.items.length && (
           <p class="hint">To release a lock, select its holder's lease and revoke it.</p>
         )}
-        {data?.isPartial && (
-          <p class="hint">Not all leases were checked. Enter a name to see any other lock.</p>
+        {data?.hasBinaryNames && (
+          <p class="hint">Locks whose names are not UTF-8 appear only under Keys.</p>
         )}
       </section>
     </main>

@@ -3,7 +3,7 @@
  * and small components such as `Dialog`.
  */
 import { type Context, createContext, type RefObject } from "preact";
-import { useContext, useEffect, useRef, useState } from "preact/hooks";
+import { useContext, useEffect, useMemo, useRef, useState } from "preact/hooks";
 
 /** Removes the page's message about its last success, which a later action has outdated. */
 export const DismissNews: Context<() => void> = createContext(() => {});
@@ -66,21 +66,36 @@ export function useQuery<T>(query: () => Promise<T>, inputs: readonly unknown[])
   return { data, problem, refresh };
 }
 
-/** Like {@linkcode useQuery}, and runs the query again at an interval while the tab is visible. */
+/** After a slow query, polling rests for this multiple of its duration, to spare the store. */
+const REST_FACTOR = 4;
+const REST_MS_MAX = 15_000;
+
+/**
+ * Like {@linkcode useQuery}, and runs the query again at an interval while the tab is visible.
+ * @param query Its signal aborts when `inputs` change, and on unmount.
+ */
 export function usePolledQuery<T>(
-  query: () => Promise<T>,
+  query: (signal: AbortSignal) => Promise<T>,
   inputs: readonly unknown[],
   intervalMs: number,
 ): Query<T> {
-  const running = useRef(0);
-  const result = useQuery(() => {
-    running.current++;
-    return query().finally(() => running.current--);
+  const polling = useMemo(() => ({ stop: new AbortController(), running: 0, dueMs: 0 }), inputs);
+  const result = useQuery(async () => {
+    const startMs = performance.now();
+    polling.running++;
+    const data = await query(polling.stop.signal).finally(() => polling.running--);
+    const endMs = performance.now();
+    polling.dueMs = endMs + Math.min(REST_MS_MAX, REST_FACTOR * (endMs - startMs));
+    return data;
   }, inputs);
   useEffect(() => {
-    const poll = () => document.hidden || running.current > 0 || result.refresh();
-    const timer = setInterval(poll, intervalMs);
-    return () => clearInterval(timer);
+    const isDue = () =>
+      !document.hidden && polling.running === 0 && performance.now() >= polling.dueMs;
+    const timer = setInterval(() => isDue() && result.refresh(), intervalMs);
+    return () => {
+      clearInterval(timer);
+      polling.stop.abort();
+    };
   }, inputs);
   return result;
 }

@@ -1,9 +1,14 @@
 import type { VNode } from "preact";
+import { useState } from "preact/hooks";
 import { authDisable, authEnable, type KvorumClient, Users } from "../../client/mod.ts";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
 import { submitHandler } from "../ui/forms.ts";
 import type { ChangeProps } from "../ui/hooks.ts";
 import type { DashboardSession } from "../session/session.ts";
+import { Question } from "../ui/question.tsx";
+import { NewPassword } from "./new_password.tsx";
+
+const ENABLE_QUESTION = "Refuse every client that does not sign in?";
 
 interface AuthSwitchProps extends ChangeProps {
   readonly client: KvorumClient;
@@ -17,6 +22,8 @@ interface AuthSwitchProps extends ChangeProps {
 export function AuthSwitch(
   { client, session, isOn, hasRoot, isBusy, onChange }: AuthSwitchProps,
 ): VNode {
+  /** Root's new password, while the page asks for a confirmation. */
+  const [pending, setPending] = useState<string | null>(null);
   const turnOff = () =>
     onChange(async () => {
       await authDisable(client);
@@ -60,7 +67,7 @@ export function AuthSwitch(
         ? (
           <div class="actions">
             <ConfirmButton
-              question="Refuse every client that does not sign in?"
+              question={ENABLE_QUESTION}
               disabled={isBusy}
               onClick={() => turnOn()}
             >
@@ -69,17 +76,22 @@ export function AuthSwitch(
           </div>
         )
         : (
-          <form onSubmit={submitHandler((field) => turnOn(field("password")))}>
+          <form onSubmit={submitHandler((field) => setPending(field("password")))}>
             <input hidden readOnly autocomplete="username" value="root" />
-            <label>
-              Password for root
-              <input name="password" type="password" autocomplete="new-password" required />
-            </label>
+            <NewPassword label="Password for root" />
             <button type="submit" class="primary" disabled={isBusy}>
               Enable authentication
             </button>
           </form>
         )}
+      {pending !== null && (
+        <Question
+          text={ENABLE_QUESTION}
+          action="enable authentication"
+          onConfirm={() => turnOn(pending)}
+          onClose={() => setPending(null)}
+        />
+      )}
     </section>
   );
 }

@@ -13,6 +13,7 @@ import { ConfirmButton } from "../ui/confirm_button.tsx";
 import { rangeText } from "../session/permitted_ranges.ts";
 import { submitHandler } from "../ui/forms.ts";
 import type { ChangeProps } from "../ui/hooks.ts";
+import { Question } from "../ui/question.tsx";
 import { ACCESS_NAMES, PermissionText } from "./permission_text.tsx";
 
 /** An explicit choice, so that an empty field cannot grant access to all keys. */
@@ -30,20 +31,37 @@ interface RoleCardProps extends ChangeProps {
   readonly client: KvorumClient;
 }
 
+/** A grant that waits for a confirmation. */
+interface Replacement {
+  readonly question: string;
+  readonly grant: () => Promise<void>;
+}
+
 /** One role, with forms to change its permissions. */
 export function RoleCard({ role, client, isBusy, onChange }: RoleCardProps): VNode {
   const { name, permissions } = role;
   const [kind, setKind] = useState("");
+  const [replacement, setReplacement] = useState<Replacement | null>(null);
   const roles = new Roles(client);
-  const grant = submitHandler((field, form) => {
-    const [access, kind, key] = ["access", "kind", "key"].map(field);
-    onChange(() => roles.grant(name, access as Access, KINDS[kind](textToKey(key))))
-      .then((isDone) => {
-        if (!isDone) return;
+  const submit = submitHandler((field, form) =>
+    onChange(async () => {
+      const access = field("access") as Access;
+      const range = KINDS[field("kind")](textToKey(field("key")));
+      const grant = async () => {
+        await roles.grant(name, access, range);
         form.reset();
         setKind("");
-      });
-  });
+      };
+      // A role has one permission for each range, so a grant can take access away.
+      const keys = rangeText(range);
+      const held = (await roles.permissions(name)).find((it) => rangeText(it.range) === keys);
+      if (held === undefined || held.access === access || access === "readwrite") {
+        return await grant();
+      }
+      const [before, after] = [ACCESS_NAMES[held.access], ACCESS_NAMES[access]];
+      setReplacement({ question: `Replace “${before}” with “${after}” for ${keys}?`, grant });
+    })
+  );
   return (
     <li aria-label={`Role ${name}`}>
       <h3>{name}</h3>
@@ -60,7 +78,7 @@ export function RoleCard({ role, client, isBusy, onChange }: RoleCardProps): VNo
         ))}
       </div>
       {permissions.length === 0 && <p class="hint">No permissions.</p>}
-      <form class="new" onSubmit={grant}>
+      <form class="new" onSubmit={submit}>
         <select name="access" aria-label="Access">
           {Object.entries(ACCESS_NAMES).map(([access, text]) => (
             <option key={access} value={access}>{text}</option>
@@ -90,6 +108,14 @@ export function RoleCard({ role, client, isBusy, onChange }: RoleCardProps): VNo
           Delete role
         </ConfirmButton>
       </form>
+      {replacement !== null && (
+        <Question
+          text={replacement.question}
+          action="replace"
+          onConfirm={() => onChange(replacement.grant)}
+          onClose={() => setReplacement(null)}
+        />
+      )}
     </li>
   );
 }

@@ -5,6 +5,7 @@ import { Chip } from "../ui/chip.tsx";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
 import { submitHandler } from "../ui/forms.ts";
 import type { ChangeProps } from "../ui/hooks.ts";
+import { NewPassword } from "./new_password.tsx";
 
 /** The name of the root user and of its role. Neither can be removed here. */
 const ROOT = "root";
@@ -89,15 +90,7 @@ export function UserRow(props: UserRowProps): VNode {
       {isChanging && (
         <form class="new" onSubmit={setPassword}>
           <input hidden readOnly autocomplete="username" value={name} />
-          <label>
-            New password for {name}
-            <input
-              name="password"
-              type="password"
-              autocomplete="new-password"
-              required
-            />
-          </label>
+          <NewPassword label={`New password for ${name}`} />
           <button type="submit" class="primary" disabled={isBusy}>Set password</button>
         </form>
       )}

@@ -8,6 +8,7 @@ import type { PageProps } from "../page_props.ts";
 import { useEditableQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { AuthSwitch } from "./auth_switch.tsx";
+import { NewPassword } from "./new_password.tsx";
 import { RoleCard } from "./role_card.tsx";
 import { UserRow } from "./user_row.tsx";
 import { submitHandler } from "../ui/forms.ts";
@@ -75,10 +76,7 @@ export function UsersPage(
             New user
             <input name="name" autocomplete="off" autocapitalize="none" required />
           </label>
-          <label>
-            Password
-            <input name="password" type="password" autocomplete="new-password" required />
-          </label>
+          <NewPassword label="Password" />
           <button type="submit" disabled={changes.isBusy}>Add user</button>
         </form>
       </section>
