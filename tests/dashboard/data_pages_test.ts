@@ -87,7 +87,7 @@ Deno.test("The dashboard manages keys and jobs", { ignore: lacks("chromium") }, 
     await go("keys?prefix=b/");
     await link("\\xfe").waitFor();
     await link("\\xff").click();
-    await field("Value").getByText(/^ff +# \.$/).waitFor();
+    await field("Value").getByText(/^ff$/).waitFor();
     await append("\n00 41");
     await button("Save").click();
     await shows("Saved b/\\xff");
@@ -333,8 +333,9 @@ Deno.test("The dashboard manages keys and jobs", { ignore: lacks("chromium") }, 
     await field("New name").fill("move/c");
     await button("Rename").click();
     await page.getByRole("heading", { name: "move/c" }).waitFor();
-    await append("!");
+    await field("Value").getByText("A").waitFor();
     await shows("Renamed 1 key to move/c.");
+    await append("!");
     await move("Duplicate key", "move/d");
     await shows("Save or discard your edit of move/c first");
     await button("Cancel").click();
