@@ -1,64 +1,112 @@
-import { useConnection, usePresence, useWritableList } from "@kvorum/kvorum/react";
-import { useState } from "react";
+import { useConnection, usePresence } from "@kvorum/kvorum/react";
+import { useEffect, useState } from "react";
 import { z } from "zod";
+import { Card, dropTarget, UnsavedCard } from "./card.jsx";
+import { useDrafts } from "./drafts.js";
 import { Editor } from "./editor.jsx";
 import { Form } from "./form.jsx";
+import { COLUMNS } from "./layout.js";
+import { useCards } from "./use_cards.js";
+import { useNewCards } from "./use_new_cards.js";
 
-const Card = z.looseObject({ title: z.string() });
 const Person = z.object({ user: z.string(), locked: z.string().nullable() });
 const STATES = {
   connecting: "Connecting",
   connected: "Live",
   lost: "Offline",
-  closed: "Signed out",
+  closed: "Closed: reload the page",
 };
 
 export function Board({ client, user }) {
   const [open, setOpen] = useState(null);
   const [locked, setLocked] = useState(null);
-  const cards = useWritableList(client, { prefix: "board/cards/" }, Card);
-  const presence = usePresence(client, "board/people", { user, locked });
   const { value: state } = useConnection(client);
+  const isLive = state === "connected";
+  const cards = useCards(client, isLive);
+  const { unsent, add } = useNewCards(client, user, cards.titles, isLive);
+  const [drafts, setDraft] = useDrafts(user, "edit/");
+  const orphans = [...drafts].filter(([name]) => cards.isLoaded && !cards.titles.has(name));
+  const presence = usePresence(client, "board/people", { user, locked });
   const people = presence.value.flatMap(({ metadata }) => Person.safeParse(metadata).data ?? []);
-  const editorOf = (name) => state === "connected" && people.find((it) => it.locked === name);
-  const add = (title) => cards.put(`board/cards/${Date.now()}-${user}`, { title });
-  async function rename(name, shownTitle, title, lock) {
-    const isSaved = await cards.update(name, (card) => {
-      if (card.title !== shownTitle) throw new Error("another user has just changed its title");
-      return { ...card, title };
-    }, { lock });
-    if (isSaved) setOpen((current) => current === name ? null : current);
+
+  useEffect(() => {
+    if (open !== null) document.getElementById(`${open}/title`)?.focus();
+  }, [open]);
+
+  function close(name) {
+    setDraft(name, null);
+    setOpen((current) => current === name ? null : current);
   }
+
+  const renderCard = (name) => (
+    <Card
+      key={name}
+      name={name}
+      cards={cards}
+      draft={drafts.get(name)}
+      editingUser={isLive && people.find((it) => it.locked === name)?.user}
+      onEdit={() => open === name ? close(name) : setOpen(name)}
+      onDelete={async () => await cards.remove(name) && close(name)}
+    >
+      {open === name && (
+        <Editor
+          client={client}
+          name={name}
+          user={user}
+          text={drafts.get(name) ?? cards.titles.get(name)}
+          isReadOnly={locked !== name || cards.pending.has(name)}
+          onType={(text) => setDraft(name, text)}
+          onLock={setLocked}
+          onSave={async (title, lock) => await cards.rename(name, title, lock) && close(name)}
+        />
+      )}
+    </Card>
+  );
+
   return (
     <>
-      <p role="status">
-        {STATES[state]}
-        {state === "connected" && `: ${people.map((it) => it.user).join(", ")}`}
-      </p>
-      {cards.error && <p role="alert">A card could not be read or saved: {cards.error.message}</p>}
-      <ul>
-        {cards.value.map(({ name, value }) => (
-          <li key={name} aria-busy={cards.pending.has(name)}>
-            <span>{value.title}</span>
-            {editorOf(name) && <small>{editorOf(name).user} is editing</small>}
-            <button type="button" onClick={() => setOpen(open === name ? null : name)}>
-              {open === name ? "Cancel" : "Edit"}
-            </button>
-            {open === name && (
-              <Editor
-                client={client}
-                name={name}
-                user={user}
-                title={value.title}
-                isLocked={locked === name}
-                onLock={setLocked}
-                onSave={(title, lock) => rename(name, value.title, title, lock)}
-              />
-            )}
-          </li>
-        ))}
-      </ul>
+      <header>
+        <p role="status" className={state}>
+          {STATES[state]}
+          {isLive && `: ${[...new Set(people.map((it) => it.user))].join(", ")}`}
+        </p>
+        {cards.readError && <p role="alert">Cannot read the board: {cards.readError.message}</p>}
+        {cards.writeError && <p role="alert">Your change failed: {cards.writeError.message}</p>}
+      </header>
       <Form label="New card" button="Add" onSubmit={add} />
+      <div className="columns" aria-busy={cards.isMoving}>
+        {COLUMNS.map((heading, column) => (
+          <section
+            key={heading}
+            id={`column-${column}`}
+            tabIndex={-1}
+            aria-label={heading}
+            {...dropTarget(cards, column)}
+          >
+            <h2>{heading}</h2>
+            <ul>
+              {cards.columns[column].map(renderCard)}
+              {column === 0 &&
+                unsent.map((card) => (
+                  <UnsavedCard key={card.name} {...card} note="Not saved yet." action="Retry" />
+                ))}
+              {column === 0 && orphans.map(([name, title]) => (
+                <UnsavedCard
+                  key={`draft of ${name}`}
+                  title={title}
+                  note="The card that you were editing was deleted."
+                  action="Add again"
+                  retry={() => {
+                    if (title.trim() !== "") add(title.trim());
+                    close(name);
+                  }}
+                  discard={() => close(name)}
+                />
+              ))}
+            </ul>
+          </section>
+        ))}
+      </div>
     </>
   );
 }

@@ -1,18 +1,19 @@
 import { useLock } from "@kvorum/kvorum/react";
 import { useEffect, useState } from "react";
+import { NOT_BLANK } from "./form.jsx";
 
-export function Editor({ title, isLocked, ...props }) {
+export function Editor({ text, isReadOnly, onType, ...props }) {
   const [attempt, setAttempt] = useState(0);
-  const [draft, setDraft] = useState(null);
   return (
     <form onSubmit={(event) => event.preventDefault()}>
       <input
+        id={`${props.name}/title`}
         name="text"
         aria-label="New title"
-        value={draft ?? title}
-        onChange={(event) => setDraft(event.target.value)}
-        readOnly={!isLocked}
-        required
+        value={text}
+        onChange={(event) => onType(event.target.value)}
+        readOnly={isReadOnly}
+        {...NOT_BLANK}
       />
       <SaveButton key={attempt} {...props} onRetry={() => setAttempt(attempt + 1)} />
     </form>
@@ -35,6 +36,8 @@ function SaveButton({ client, name, user, onLock, onSave, onRetry }) {
     );
   }
   if (held === null) return <p>Waiting for this card's lock…</p>;
-  const save = ({ target: { form } }) => form.reportValidity() && onSave(form.text.value, held);
+  function save({ target: { form } }) {
+    if (form.reportValidity()) onSave(form.text.value.trim(), held);
+  }
   return <button type="submit" onClick={save}>Save</button>;
 }

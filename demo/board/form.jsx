@@ -1,23 +1,24 @@
 import { useState } from "react";
 
+/** The properties of an input that refuses an empty or blank text. */
+export const NOT_BLANK = { required: true, pattern: ".*\\S.*", title: "Type more than spaces" };
+
 export function Form({ label, button, onSubmit }) {
   const [failure, setFailure] = useState(null);
   async function submit(event) {
     event.preventDefault();
-    const input = event.target.text;
-    const text = input.value;
-    input.value = "";
+    const form = event.target;
     setFailure(null);
     try {
-      if (await onSubmit(text) === false) input.value ||= text;
+      await onSubmit(form.text.value.trim());
+      form.reset();
     } catch (error) {
-      input.value ||= text;
       setFailure(error);
     }
   }
   return (
     <form onSubmit={submit}>
-      <input name="text" aria-label={label} placeholder={label} required />
+      <input name="text" aria-label={label} placeholder={label} {...NOT_BLANK} />
       <button type="submit">{button}</button>
       {failure && <p role="alert">{failure.message}</p>}
     </form>

@@ -3,6 +3,7 @@ import { useBrowserReplica } from "@kvorum/kvorum/react";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { Board } from "./board.jsx";
+import { keepFocus } from "./focus.js";
 import { Form } from "./form.jsx";
 import { signIn, signOut, token } from "./session.js";
 
@@ -13,13 +14,15 @@ function App({ user }) {
       {replica.error && <p role="alert">Cannot open the board: {replica.error.message}</p>}
       {replica.value && <Board client={replica.value.client} user={user} />}
       <p>Signed in as {user}</p>
-      <button type="button" onClick={signOut}>Sign out</button>
+      <button type="button" onClick={() => signOut(user)}>Sign out</button>
     </>
   );
 }
 
 const user = localStorage.getItem("user");
-createRoot(document.getElementById("app")).render(
+const root = document.getElementById("app");
+keepFocus(root);
+createRoot(root).render(
   <StrictMode>
     {user === null ? <Form label="Name" button="Sign in" onSubmit={signIn} /> : <App user={user} />}
   </StrictMode>,

@@ -4,6 +4,8 @@ import { Hono } from "hono";
 import { getCookie, setCookie } from "hono/cookie";
 
 const SESSION_SECONDS = 86_400;
+/** A name in any script: it has a letter or digit, and no control characters. */
+const NAME = /^(?=.*[\p{L}\p{N}])\P{Cc}{1,64}$/u;
 
 const rootPassword = Deno.env.get("ROOT_PASSWORD");
 if (!rootPassword) throw new Error("Set ROOT_PASSWORD");
@@ -15,8 +17,8 @@ app.all("/kv/*", (c) => store.fetch(c.req.raw, c.env));
 
 // This accepts any name. A real application checks a password or an identity provider here.
 app.post("/sign-in", async (c) => {
-  const [session, user] = [crypto.randomUUID(), await c.req.text()];
-  if (!/^[\p{L}\p{N}]{1,32}$/u.test(user)) return c.text("Use up to 32 letters or digits", 400);
+  const [session, user] = [crypto.randomUUID(), (await c.req.text()).trim().normalize()];
+  if (!NAME.test(user)) return c.text("Use up to 64 characters, with a letter or digit", 400);
   await store.client.put(`sessions/${session}`, user, { ttlSeconds: SESSION_SECONDS });
   setCookie(c, "session", session, { httpOnly: true, sameSite: "Strict", maxAge: SESSION_SECONDS });
   return c.body(null);

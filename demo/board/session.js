@@ -1,4 +1,5 @@
 import { signOutBrowserReplica } from "@kvorum/kvorum/browser";
+import { draftItems } from "./drafts.js";
 
 const post = (path, body) =>
   fetch(path, { method: "POST", body, signal: AbortSignal.timeout(5_000) });
@@ -17,9 +18,18 @@ export async function token() {
   return await response.text();
 }
 
-export const signOut = () => post("/sign-out").finally(forgetUser);
+export async function signOut(user) {
+  const drafts = draftItems(user);
+  if (drafts.length > 0 && !confirm("Sign out, and discard your unsaved text?")) return;
+  for (const item of drafts) localStorage.removeItem(item);
+  await post("/sign-out").finally(forgetUser);
+}
 
 async function forgetUser() {
   localStorage.removeItem("user");
   await signOutBrowserReplica().finally(() => location.reload());
 }
+
+// Follow a sign-in or sign-out in another tab. A page in the back/forward cache misses the event.
+addEventListener("storage", ({ key }) => (key === "user" || key === null) && location.reload());
+addEventListener("pageshow", ({ persisted }) => persisted && location.reload());

@@ -20,6 +20,7 @@ import { expectNoWarnings } from "../support/no_warnings.ts";
 
 const DEMO = `${ROOT}/demo/board`;
 const TITLE = 'document.querySelector("li input").value';
+const DRAFTS = 'Object.entries(localStorage).filter(([item]) => item.startsWith("drafts/"))';
 
 Deno.test("the board's README links to each of its files", () => {
   const readme = Deno.readTextFileSync(`${DEMO}/README.md`);
@@ -74,7 +75,28 @@ function userOf(tab: Tab) {
     await tab.evaluate(`${button(name)}.click()`);
   };
   const sees = (text: RegExp) => waitFor(`${text}.test(document.body.innerText)`);
-  return { tab, waitFor, press, sees };
+  const labelled = (label: string) => `document.querySelector('[aria-label="${label}"]')`;
+  const card = (title: string) =>
+    `[...document.querySelectorAll("li")].find((it) => it.firstChild.textContent === "${title}")`;
+  /** Focuses and presses the button of a card whose text is `name`. */
+  const pressOn = async (title: string, name: string) => {
+    const found = `[...${
+      card(title)
+    }.querySelectorAll("button")].find((it) => it.textContent === "${name}")`;
+    await waitFor(found);
+    await tab.evaluate(`(window.confirm = () => true, ${found}.focus(), ${found}.click())`);
+  };
+  /** Waits until the stored cards are these, as in "a,b|c|". */
+  const seesColumns = (expected: string) =>
+    waitFor(`!document.querySelector('[aria-busy="true"]') &&
+      [...document.querySelectorAll("section")].map((column) =>
+        [...column.querySelectorAll("li:not(.unsaved) > span")].map((it) => it.textContent).join()
+      ).join("|") === "${expected}"`);
+  const reload = async () => {
+    await tab.evaluate("void (window.isOld = true, setTimeout(() => location.reload()))");
+    await waitFor("!window.isOld");
+  };
+  return { tab, waitFor, press, pressOn, sees, seesColumns, labelled, card, reload };
 }
 
 /** An expression that tells whether a stored copy contains `text`. */
@@ -109,7 +131,7 @@ async function checkBoard(
   await bob.press("Sign in", "Bob");
   await bob.press("Add", "Write the guide");
   for (const user of [ann, bob]) {
-    await user.sees(/Live: Ann, Bob\s+Plan.*Write the guide/s);
+    await user.sees(/Live: Ann, Bob\s.*Plan.*Write the guide/s);
   }
 
   // The editor that waits gets the title that the holder has saved.
@@ -131,20 +153,147 @@ async function checkBoard(
   await ann.sees(/Offline.*You do not hold this card's lock/s);
   assertEquals(await ann.tab.evaluate(TITLE), "Plan the party");
   await bob.press("Save", "Launch");
-  await bob.sees(/Live: Bob\s+Launch/);
+  await bob.sees(/Live: Bob\s.*Launch/s);
 
-  await ann.tab.evaluate("void setTimeout(() => location.reload())");
-  await ann.sees(/Offline\s+Plan the launch\s+Edit\s+Write the guide/);
+  await ann.reload();
+  await ann.sees(/Offline.*Plan the launch\s+Your unsaved title: Plan the party.*Write the guide/s);
   await using _restarted = await startInstance(project, cwd, ports[0]);
-  await ann.sees(/Live: .*Ann.*\s+Launch/);
+  await ann.sees(/Live: .*Ann.*Launch/s);
 
+  await ann.tab.evaluate("void (window.confirm = () => true)");
   await ann.press("Sign out");
   await ann.sees(/Sign in/);
   await ann.waitFor(`${COPY_COUNT} === 0`);
+  assertEquals(await ann.tab.evaluate(DRAFTS), []);
   assertEquals(
     await ann.tab.evaluate('fetch("/token", { method: "POST" }).then((it) => it.status)'),
     401,
   );
+}
+
+/** @param inspect Looks at the first user's page in a named state. */
+async function checkEditing(
+  project: string,
+  open: (url: string) => Promise<Tab>,
+  inspect?,
+): Promise<void> {
+  const cwd = tempDirectory();
+  cpSync(`${project}/dist`, `${cwd}/dist`, { recursive: true });
+  const [port] = freePorts(1);
+  await using server = await startInstance(project, cwd, port);
+  const bob = userOf(await open(`http://localhost:${port}/`));
+  await bob.press("Sign in", "Bob O'Neil");
+  await bob.sees(/Live: Bob O'Neil/);
+  const anil = userOf(await open(`http://127.0.0.1:${port}/`));
+  await anil.press("Sign in", "अनिल");
+  await anil.sees(/Live: Bob O'Neil, अनिल/);
+  await anil.press("Add", "   ");
+  assertEquals(await anil.tab.evaluate('document.querySelectorAll("li").length'), 0);
+
+  // Cards that fail stay, also after a reload, and no error outlasts the outage.
+  await anil.press("Add", " a ");
+  await anil.seesColumns("a||");
+  await anil.waitFor(isStored("title"));
+  await anil.waitFor('(await navigator.serviceWorker.ready).active.state === "activated"');
+  await server.disposeAsync();
+  await anil.sees(/Offline/);
+  for (const title of ["b", "c", "d"]) await anil.press("Add", title);
+  await anil.sees(/(Retry.*){3}/s);
+  await anil.reload();
+  await anil.sees(/Offline.*(Retry.*){3}/s);
+  await anil.pressOn("a", "→");
+  await anil.pressOn("b", "Retry");
+  await anil.sees(/Your change failed.*(Retry.*){3}/s);
+  await inspect?.(anil.tab, "offline");
+  const unsent = JSON.stringify(await anil.tab.evaluate(DRAFTS));
+  await using _restarted = await startInstance(project, cwd, port);
+  await anil.sees(/Live/);
+  await anil.waitFor(`[...document.querySelectorAll("[role=alert]")]
+    .every((it) => it.textContent.trim() === "Not saved yet.")`);
+  for (const title of ["b", "c", "d"]) await anil.pressOn(title, "Retry");
+  for (const user of [anil, bob]) await user.seesColumns("a,b,c,d||");
+
+  // After a lost response, the page still has the drafts. A retry must not undo Bob's changes.
+  await bob.pressOn("d", "Delete");
+  await bob.pressOn("c", "Edit");
+  await bob.press("Save", "C");
+  await anil.seesColumns("a,b,C||");
+  await anil.tab.evaluate(`${unsent}.forEach((item) => localStorage.setItem(...item))`);
+  await anil.reload();
+  await anil.sees(/Live/);
+  await anil.pressOn("d", "Retry");
+  await anil.waitFor(`${DRAFTS}.length === 0`);
+  await anil.press("Add", "e");
+  for (const user of [anil, bob]) await user.seesColumns("a,b,C,e||");
+
+  // Two users move cards at once, and the focus follows a card.
+  await Promise.all([anil.pressOn("a", "→"), bob.pressOn("e", "↑")]);
+  for (const user of [anil, bob]) await user.seesColumns("b,e,C|a|");
+  await anil.pressOn("b", "↓");
+  for (const user of [anil, bob]) await user.seesColumns("e,b,C|a|");
+
+  // A draft survives an edit of another card, and a move and the deletion of its own.
+  await anil.pressOn("b", "Edit");
+  await anil.sees(/Save/);
+  await anil.tab.evaluate(typeInto(anil.labelled("New title"), "draft"));
+  await anil.pressOn("e", "Edit");
+  await anil.sees(/Your unsaved title: draft/);
+  await anil.press("Save", "E");
+  await anil.seesColumns("E,b,C|a|");
+  await anil.pressOn("b", "Edit");
+  await bob.pressOn("b", "→");
+  await anil.seesColumns("E,C|a,b|");
+  assertEquals(await anil.tab.evaluate(TITLE), "draft");
+  await bob.pressOn("b", "Delete");
+  await anil.sees(/draft\s+The card that you were editing was deleted/);
+  await inspect?.(anil.tab, "deleted");
+  await anil.pressOn("draft", "Add again");
+  for (const user of [anil, bob]) await user.seesColumns("E,C,draft|a|");
+  await inspect?.(anil.tab, "settled");
+
+  // A user with two tabs is listed once, and both tabs follow a sign-out.
+  const second = userOf(await open(`http://127.0.0.1:${port}/`));
+  await second.pressOn("a", "Edit");
+  await bob.sees(/अनिल is editing/);
+  const status = await bob.tab.evaluate<string>('document.querySelector("header").innerText');
+  assertEquals(status.match(/अनिल/g).length, 1);
+  await anil.press("Sign out");
+  for (const user of [anil, second]) await user.sees(/^Board\s+Sign in\s*$/);
+}
+
+/** Checks a state's layout, and what needs a real mouse or keyboard. */
+async function inspectEditing(page, state: string): Promise<void> {
+  await page.bringToFront();
+  assertEquals(await axeViolations(page), []);
+  for (const size of [PHONE, { width: 1280, height: 720 }]) {
+    await page.setViewportSize(size);
+    assert(!await isTooWide(page));
+    await picture(page, `board_${state}_${size.width}`);
+  }
+  if (state === "offline") {
+    await page.setViewportSize({ width: PHONE.width, height: 400 });
+    await page.getByRole("button", { name: "Sign out" }).scrollIntoViewIfNeeded();
+    assert((await page.getByRole("status").boundingBox()).y >= 0, "Offline stays in view");
+  }
+  if (state !== "settled") return;
+  const { seesColumns, waitFor, card, labelled } = userOf(page);
+  await page.getByLabel("Move E right").focus();
+  for (const columns of ["C,draft|a,E|", "C,draft|a|E"]) {
+    await page.keyboard.press("Enter");
+    await seesColumns(columns);
+    await waitFor(`document.activeElement === ${labelled("Move E right")}`);
+  }
+  const title = (text) => page.locator("li > span").getByText(text, { exact: true });
+  await title("E").dragTo(title("draft"));
+  await seesColumns("C,E,draft|a|");
+  await page.getByLabel("Move C right").dblclick();
+  await seesColumns("E,draft|a,C|");
+  await page.getByRole("button", { name: "Edit" }).first().press("Enter");
+  await page.getByRole("button", { name: "Save" }).waitFor();
+  await waitFor('!document.querySelector("li input").readOnly');
+  await page.keyboard.press("End");
+  await page.keyboard.type("nd\n");
+  await waitFor(`document.activeElement === ${card("End")}`);
 }
 
 async function checkHotReload(project: string, open: (url: string) => Promise<Tab>): Promise<void> {
@@ -180,7 +329,7 @@ async function checkHotReload(project: string, open: (url: string) => Promise<Ta
 
 async function checkLayout(page): Promise<void> {
   assertEquals(await axeViolations(page), []);
-  await page.setViewportSize({ width: 900, height: 480 });
+  await page.setViewportSize({ width: 1100, height: 520 });
   await picture(page, "board");
   await page.setViewportSize(PHONE);
   assert(!await isTooWide(page));
@@ -208,12 +357,14 @@ Deno.test("The board: two users, a killed instance, a lost lock and an offline r
       return page;
     };
     await checkBoard(project, open, checkLayout);
+    await checkEditing(project, open, inspectEditing);
     await checkHotReload(project, open);
   });
 
   await t.step("in Firefox", async () => {
     await using firefox = await Firefox.start();
     await checkBoard(project, (url) => firefox.open(url));
+    await checkEditing(project, (url) => firefox.open(url));
   });
 
   await t.step("in WebKit", async () => {
