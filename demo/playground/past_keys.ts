@@ -8,6 +8,8 @@ const REVISIONS_MAX = 500;
 export interface KeysAt {
   readonly revision: number;
   readonly values: ReadonlyMap<string, string>;
+  /** The number of all keys. `values` has only the first ones if there are too many. */
+  readonly count: number;
 }
 
 /**
@@ -30,9 +32,9 @@ export class PastKeys {
     this.#isLoading = true;
     try {
       const options = { revision, serializable: true, limit: KEYS_MAX };
-      const { kvs } = await client.range({ prefix: "" }, options);
+      const { kvs, count } = await client.range({ prefix: "" }, options);
       const values = new Map(kvs.map((kv) => [kv.name, kv.text()]));
-      this.#known.push({ revision, values });
+      this.#known.push({ revision, values, count });
       this.#known.sort((a, b) => a.revision - b.revision);
       if (this.#known.length > REVISIONS_MAX) this.#known.shift();
     } finally {

@@ -56,9 +56,8 @@ const textOf = (tab: Tab, selector: string) =>
 const shows = (tab: Tab, selector: string, text: RegExp) =>
   until(async () => text.test(await textOf(tab, selector) ?? ""));
 const press = (tab: Tab, name: string) =>
-  tab.evaluate(
-    `[...document.querySelectorAll("button")].find((each) => each.textContent === "${name}").click()`,
-  );
+  tab.evaluate(`((button) => (button.focus(), button.click()))(
+    [...document.querySelectorAll("button")].find((each) => each.textContent === "${name}"))`);
 
 for (const { name, ignore, start } of ENGINES) {
   Deno.test(`The pages work in ${name}`, { ignore }, async (t) => {
@@ -103,6 +102,9 @@ for (const { name, ignore, start } of ENGINES) {
       const tab = await open("/replay.html");
       await press(tab, "4×");
       await shows(tab, ".stage", /leader/);
+      await press(tab, "Random seed");
+      await shows(tab, "#stories-title", /^Seed/);
+      assertEquals(await tab.evaluate("document.activeElement.textContent"), "Random seed");
     });
 
     await t.step("the playground replaces a killed leader and commits a write", async () => {
@@ -115,13 +117,17 @@ for (const { name, ignore, start } of ENGINES) {
         return old !== null;
       });
       await until(async () => ![old, null].includes(await leader()));
+      assertEquals(await textOf(tab, "#replica-title"), `Member ${old} stopped`);
       await press(tab, "Start all"); // The write may go through the killed member.
+      await until(() => tab.evaluate(`document.activeElement.matches(".network .actions")`));
+      await tab.evaluate(`document.querySelector("[name=key]").value = "__x"`);
       await press(tab, "Write");
       await until(async () => {
         // On a busy machine the restart can outlast the write's deadline.
         if (await textOf(tab, ".news.failed") !== null) await press(tab, "Write");
         return await textOf(tab, ".news.confirmed") !== null;
       });
+      await shows(tab, ".keys tbody", /__x/);
     });
   });
 }

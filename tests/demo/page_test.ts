@@ -78,6 +78,7 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
       if (last === "Read offline") await readOffline();
       else await press("Do it for me");
       await page.locator(".lesson .task.done").waitFor();
+      await until(() => page.evaluate(`document.activeElement.closest(".lesson") !== null`));
       assertEquals(await cutOff(), []);
       if (last === "Partition the network") await picture(page, "playground");
       await press("Next");

@@ -1,7 +1,7 @@
 /** What the playground in Chromium says about failed writes and about its waits. */
-import { assert } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { DemoSite } from "../dashboard/demo_site.ts";
-import { openWithSlowAnimations, PHONE } from "../dashboard/page_checks.ts";
+import { openWithSlowAnimations, PHONE, picture } from "../dashboard/page_checks.ts";
 import { ChromiumPage, pageWarnings } from "../support/chromium.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
@@ -42,6 +42,8 @@ Deno.test("The playground explains its failures and waits", {
     // The panel shows the leader until the user chooses a member.
     await button("Kill").click();
     await member(/stopped/).waitFor();
+    await member(/leader/).waitFor();
+    assert(await button("Start").isVisible(), "the panel stays on the killed member");
     await until(async () => {
       const lesson = await page.locator(".lesson").innerText();
       assert(!(lesson.includes("awaited") && lesson.includes("kept its lock")), lesson);
@@ -52,6 +54,14 @@ Deno.test("The playground explains its failures and waits", {
     await button(/^(Skip|Next)$/).click();
   });
 
+  const isFocused = (locator) => locator.evaluate((element) => element.matches(":focus"));
+
+  await t.step("the focus stays near a control that is disabled", async () => {
+    await button("Isolate").press("Enter");
+    await page.getByRole("button", { name: "Heal all links", disabled: false }).press("Enter");
+    await until(() => isFocused(page.locator(".network .actions")));
+  });
+
   await t.step("a write through a killed member blames that member", async () => {
     await member(/^a /).click();
     await button("Kill").click();
@@ -60,6 +70,15 @@ Deno.test("The playground explains its failures and waits", {
     await form.getByText("lost was not written: a is not running").waitFor();
     await button("Start").click();
     await member(/^a (follower|leader)/).waitFor();
+  });
+
+  await t.step("the table shows any key, and keeps the focus after an edit", async () => {
+    await write({ key: "__x", through: "b" });
+    await page.locator(".feed li").getByText("__x = hello").waitFor();
+    await button("__x at b: hello").press("Enter");
+    await page.getByRole("textbox", { name: "__x at b" }).fill("a value that is too long to fit");
+    await page.keyboard.press("Enter");
+    await until(() => isFocused(button(/^__x at b: a value/)));
   });
 
   await t.step("a late failure names its key, and leaves a later success in place", async () => {
@@ -88,6 +107,33 @@ Deno.test("The playground explains its failures and waits", {
       });
       assert(isInView, await row.getAttribute("aria-label"));
     }
+  });
+
+  await t.step("the table fits a phone, and says that it omits keys", async () => {
+    await write(...Array.from({ length: 20 }, (_, i) => ({ key: `z${i}`, through: "b" })));
+    await page.getByText(/^The table shows the first 40 of 4\d keys/).waitFor();
+    for (const screen of [{ width: 1280, height: 800 }, PHONE]) {
+      await page.setViewportSize(screen);
+      const { x, width } = await button(/^__x at e/).boundingBox();
+      assert(x + width <= screen.width, `The last member ends at ${x + width} px`);
+      await picture(page, `playground_keys_${screen.width}`, true);
+    }
+  });
+
+  await t.step("the replay keeps the focus, and refuses a seed that is too long", async () => {
+    await page.goto(`${site.url}replay.html`);
+    const seed = page.getByLabel("Seed", { exact: true });
+    await seed.fill("7");
+    for (const name of ["Run", "Random seed"]) {
+      await button(name).press("Enter");
+      await page.getByRole("heading", { name: `Seed ${page.url().split("#")[1]}` }).waitFor();
+      assert(await isFocused(button(name)), name);
+    }
+    const url = page.url();
+    await seed.fill("12345678901234567890");
+    await button("Run").click();
+    assert(await seed.evaluate((field) => field.validity.rangeOverflow));
+    assertEquals(page.url(), url);
   });
   // A member rightly reports a partition that lasts for some seconds.
   const isPartition = (text) => text.includes("No leader is known. This member cannot connect");

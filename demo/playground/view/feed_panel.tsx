@@ -7,8 +7,8 @@ import { Code } from "./code_panel.tsx";
 
 /** The number of changes shown. */
 const ROWS = 12;
-/** The records of a job queue, and the keys of a lock, which end in a lease's ID. */
-const INTERNAL_KEY = /^__|\/[\da-f]{12,}$/;
+/** The keys of a lock, which end in a lease's ID. */
+const LOCK_KEY = /\/[\da-f]{12,}$/;
 
 interface Row {
   readonly revision: number;
@@ -30,7 +30,7 @@ export function FeedPanel({ name, client }: FeedPanelProps): VNode {
     const watch = client.watch({ prefix: "" });
     const read = async () => {
       for await (const { revision, events } of watch) {
-        const news = events.filter(({ kv }) => !INTERNAL_KEY.test(kv.name)).map(({ type, kv }) => ({
+        const news = events.filter(({ kv }) => !LOCK_KEY.test(kv.name)).map(({ type, kv }) => ({
           revision,
           key: kv.name,
           value: type === "put" ? kv.text() : null,

@@ -10,6 +10,8 @@ import type { Scene } from "../../../src/dashboard/picture/scene.ts";
 
 /** Playback speed at which millisecond latencies are visible. */
 const SPEED = 0.25;
+/** The greatest seed that the address can name: 15 digits are always a safe integer. */
+const SEED_MAX = 999_999_999_999_999;
 
 interface Run {
   readonly options: SeedOptions;
@@ -72,7 +74,7 @@ function ReplayPage(): VNode {
               </li>
             ))}
           </ul>
-          <SeedForm key={seed} seed={seed} onRun={(seed) => setRun(begin({ seed }))} />
+          <SeedForm seed={seed} onRun={(seed) => setRun(begin({ seed }))} />
           <Verdict result={result} problem={problem} />
         </section>
       </div>
@@ -86,14 +88,26 @@ interface SeedFormProps {
 }
 
 function SeedForm({ seed, onRun }: SeedFormProps) {
+  const [text, setText] = useState(`${seed}`);
+  useLayoutEffect(() => setText(`${seed}`), [seed]);
   const run = (event: SubmitEvent) => {
     event.preventDefault();
-    onRun(Number(new FormData(event.currentTarget as HTMLFormElement).get("seed")));
+    onRun(Number(text));
   };
   return (
     <form class="seed" onSubmit={run}>
       <label>
-        Seed <input name="seed" type="number" min={0} step={1} required defaultValue={`${seed}`} />
+        Seed{" "}
+        <input
+          name="seed"
+          type="number"
+          min={0}
+          max={SEED_MAX}
+          step={1}
+          required
+          value={text}
+          onInput={({ currentTarget }) => setText(currentTarget.value)}
+        />
       </label>
       <button type="submit">Run</button>
       <button type="button" onClick={() => onRun(Math.floor(Math.random() * 1_000_000))}>
