@@ -20,7 +20,7 @@ function showFailure({ message }: { readonly message: string }): void {
 }
 
 function show(state: TabState): void {
-  pendingWrites = state.pendingWrites;
+  pendingWrites = state.pendingWrites.length;
   const { name, phase, members } = state;
   // The address names the member, so that a reload requests the same one.
   const search = `?member=${name}`;

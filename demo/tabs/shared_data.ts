@@ -1,6 +1,6 @@
 /** The demo's use of the store: a counter, a list and a lock. These calls work on any host. */
 import { type KeysByName, type KvorumClient, Live, lock, transact } from "@kvorum/kvorum";
-import { type Command, type Hold, LOCK_TTL_SECONDS, type SharedData } from "./state.ts";
+import { type Hold, ITEMS_MAX, LOCK_TTL_SECONDS, type SharedData, type Write } from "./state.ts";
 
 /** The interval at which the holder reads how long its lease lasts. */
 const LEASE_POLL_MS = 500;
@@ -34,7 +34,7 @@ function toData(keys: KeysByName): SharedData {
 export function write(
   client: KvorumClient,
   author: string,
-  command: Exclude<Command, { type: "lock" | "unlock" }>,
+  command: Write,
 ): Promise<unknown> {
   switch (command.type) {
     case "increment":
@@ -43,10 +43,15 @@ export function write(
         const count = Number((await memory.get("count"))?.text() ?? 0);
         memory.put("count", `${count + 1}`);
       });
-    case "addItem": {
-      const item = JSON.stringify({ text: command.text, author });
-      return client.put(`list/${crypto.randomUUID()}`, item);
-    }
+    case "addItem":
+      return transact(client, async (memory) => {
+        // Every addition reads and writes this key, so two tabs cannot both take the last place.
+        await memory.get("last-item");
+        const { count } = await client.range({ prefix: "list/" });
+        if (count >= ITEMS_MAX) throw new Error(`Cannot add "${command.text}": the list is full.`);
+        memory.put("last-item", command.key);
+        memory.put(command.key, JSON.stringify({ text: command.text, author }));
+      });
     case "removeItem":
       return client.delete(command.key);
   }

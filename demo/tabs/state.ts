@@ -4,6 +4,9 @@ import type { Role } from "@kvorum/kvorum/embedded";
 /** The time for which the lock outlives a closed tab. It must outlast an election. */
 export const LOCK_TTL_SECONDS = 5;
 
+/** Keeps the list short enough for a small window. */
+export const ITEMS_MAX = 5;
+
 /** What a running member tells the other tabs about itself, for their pictures. */
 export interface MemberReport {
   /** Tells this tab from an earlier one that ran the same member. */
@@ -64,8 +67,8 @@ export interface TabState {
   readonly members: readonly MemberView[];
   /** Null until the member has reached a majority for the first time. */
   readonly data: SharedData | null;
-  /** The number of this tab's writes that are not yet committed. */
-  readonly pendingWrites: number;
+  /** This tab's writes that are not yet committed. */
+  readonly pendingWrites: readonly Write[];
   /** This tab's part in the lock. */
   readonly lock: "none" | "waiting" | "holding";
   /** Null unless it holds the lock. */
@@ -79,16 +82,17 @@ export const INITIAL_STATE: TabState = {
   name: "",
   members: [],
   data: null,
-  pendingWrites: 0,
+  pendingWrites: [],
   lock: "none",
   hold: null,
   error: "",
 };
 
-/** What the user can do. */
-export type Command =
+/** A change of the counter or the list. */
+export type Write =
   | { readonly type: "increment" }
-  | { readonly type: "addItem"; readonly text: string }
-  | { readonly type: "removeItem"; readonly key: string }
-  | { readonly type: "lock" }
-  | { readonly type: "unlock" };
+  | { readonly type: "addItem"; readonly key: string; readonly text: string }
+  | { readonly type: "removeItem"; readonly key: string };
+
+/** What the user can do. */
+export type Command = Write | { readonly type: "lock" } | { readonly type: "unlock" };

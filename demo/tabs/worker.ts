@@ -114,11 +114,11 @@ async function carryOut(command: Command): Promise<void> {
   update({ error: "" });
   if (command.type === "unlock") return releaseLock();
   if (command.type === "lock") return unlocking === null ? await takeLock() : undefined;
-  update({ pendingWrites: state.pendingWrites + 1 });
+  update({ pendingWrites: [...state.pendingWrites, command] });
   try {
     await write(await connecting, state.name, command);
   } finally {
-    update({ pendingWrites: state.pendingWrites - 1 });
+    update({ pendingWrites: state.pendingWrites.filter((each) => each !== command) });
   }
 }
 

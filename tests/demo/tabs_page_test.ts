@@ -105,6 +105,21 @@ Deno.test("The page of the cluster of tabs explains each state, and is accessibl
     assertEquals(await page.locator("#count").innerText(), "2");
   });
 
+  await t.step("a double click removes one item", async () => {
+    await third.locator("#item").fill("Stay");
+    await third.keyboard.press("Enter");
+    await button(third, "Remove Count the votes").hover();
+    await button(third, "Remove Stay").waitFor();
+    await third.mouse.down();
+    await third.mouse.up();
+    await button(third, "Remove Count the votes").waitFor({ state: "detached" });
+    await button(third, "Remove Stay").dispatchEvent("click", { detail: 2 });
+    await third.locator("#item").fill("Count the votes");
+    await third.locator("#item").press("Enter");
+    await button(third, "Remove Count the votes").waitFor();
+    assertEquals(await third.locator("#items span").count(), 3);
+  });
+
   await t.step("shows the lock's holder and its waiter", async () => {
     await button(page, "Wait for it").click();
     await third.getByText("Next is member a. Close this tab to pass it on.").waitFor();
@@ -146,6 +161,28 @@ Deno.test("The page of the cluster of tabs explains each state, and is accessibl
     assertEquals(await page.locator("#holder").innerText(), "Not held");
     await button(page, "Stop waiting").click();
   });
+
+  await t.step(
+    "the list reports its own waiting items, which count towards its limit",
+    async () => {
+      // One task submits them all, as tabs do that have not seen each other's items.
+      await page.locator("#item").evaluate((field) => {
+        for (const text of ["Tea", "Rice", "Salt"]) {
+          field.value = text;
+          field.form.requestSubmit();
+        }
+      });
+      await page.locator("#list-pending").getByText("3 writes wait for a majority").waitFor();
+      assertEquals(await page.locator("#pending").innerText(), "");
+      assertEquals(await button(page, "Add item").isDisabled(), true);
+      await check(page, "waiting_items");
+      const helper = await openTab("/tabs/?member=c");
+      await page.locator("#list-pending span").waitFor({ state: "detached" });
+      await until(async () => await page.locator("#items span").count() >= 5);
+      assertEquals(await page.locator("#items span").count(), 5);
+      await helper.close();
+    },
+  );
 
   await t.step("a member that has lost its storage stops, and says why", async () => {
     await page.evaluate(`new Promise((deleted) =>

@@ -1,10 +1,8 @@
 /** The counter and the list, which every tab watches. */
 import type { VNode } from "preact";
 import { useRef } from "preact/hooks";
-import type { Command, TabState } from "../state.ts";
+import { type Command, ITEMS_MAX, type TabState } from "../state.ts";
 
-/** Keeps the list short enough for a small window. */
-const ITEMS_MAX = 5;
 const ITEM_LENGTH_MAX = 60;
 
 /** The properties of each card. */
@@ -20,11 +18,17 @@ export function whyNoData({ phase }: TabState): string {
     : "Waiting for a majority.";
 }
 
+/** Says how many of a card's writes wait, and for what. */
+function waitNotice({ phase }: TabState, count: number): VNode | null {
+  const writes = count === 1 ? "1 write waits" : `${count} writes wait`;
+  const awaited = phase === "spare" ? "a free member" : "a majority";
+  return count === 0 ? null : <span>{writes} for {awaited}.</span>;
+}
+
 /** One key, which any tab increments. */
 export function CounterCard({ state, send }: CardProps): VNode {
   const { data, pendingWrites } = state;
-  const writes = pendingWrites === 1 ? "1 write waits" : `${pendingWrites} writes wait`;
-  const awaited = state.phase === "spare" ? "a free member" : "a majority";
+  const increments = pendingWrites.filter(({ type }) => type === "increment");
   return (
     <section aria-labelledby="counter-title">
       <h2 id="counter-title">
@@ -34,7 +38,7 @@ export function CounterCard({ state, send }: CardProps): VNode {
         <output id="count" aria-label="Count">
           {data?.count ?? <span class="unknown">?</span>}
         </output>
-        <p id="pending">{pendingWrites > 0 && <span>{writes} for {awaited}.</span>}</p>
+        <p id="pending">{waitNotice(state, increments.length)}</p>
         <button id="add" type="button" onClick={() => send({ type: "increment" })}>Add one</button>
       </div>
     </section>
@@ -45,13 +49,22 @@ export function CounterCard({ state, send }: CardProps): VNode {
 export function ListCard({ state, send }: CardProps): VNode {
   const field = useRef<HTMLInputElement>(null);
   const items = state.data?.items ?? [];
-  const isFull = items.length >= ITEMS_MAX;
+  const writes = state.pendingWrites.filter(({ type }) => type !== "increment");
+  // The watch can show an item before its write has returned.
+  const waiting = writes.filter((write) => write.type === "addItem")
+    .filter(({ key }) => !items.some((item) => item.key === key));
+  const isFull = items.length + waiting.length >= ITEMS_MAX;
   const add = (event: Event) => {
     event.preventDefault();
-    send({ type: "addItem", text: field.current!.value.trim() });
+    const key = `list/${crypto.randomUUID()}`;
+    send({ type: "addItem", key, text: field.current!.value.trim() });
     field.current!.value = "";
+    // The button is disabled once the list is full.
+    field.current!.focus();
   };
   const remove = (key: string, { detail: clickCount }: MouseEvent) => {
+    // The second click of a double click hits the item that has moved up.
+    if (clickCount > 1) return;
     send({ type: "removeItem", key });
     // The button is about to disappear, so a keyboard's user needs another place.
     if (clickCount === 0) field.current!.focus();
@@ -88,7 +101,15 @@ export function ListCard({ state, send }: CardProps): VNode {
           </li>
         ))}
       </ul>
-      {items.length === 0 && (
+      <ul id="waiting-items">
+        {waiting.map(({ key, text }) => (
+          <li key={key}>
+            {text} <small>not saved yet</small>
+          </li>
+        ))}
+      </ul>
+      <p id="list-pending">{waitNotice(state, writes.length)}</p>
+      {items.length + waiting.length === 0 && (
         <p class="hint">
           {state.data === null ? whyNoData(state) : "A watch shows each new item in every tab."}
         </p>
