@@ -25,7 +25,10 @@ export function Board({ client, user }) {
   const cards = useCards(client, isLive);
   const { unsent, add } = useNewCards(client, user, cards.titles, isLive);
   const [drafts, setDraft] = useDrafts(user, "edit/");
-  const orphans = [...drafts].filter(([name]) => cards.isLoaded && !cards.titles.has(name));
+  const [fields, setField] = useDrafts(user, "field/");
+  const isDeleted = (name) => cards.isLoaded && !cards.titles.has(name) && !cards.pending.has(name);
+  const orphans = [...drafts].filter(([name]) => isDeleted(name));
+  const reason = (error) => isLive ? error.message : "the server cannot be reached";
   const presence = usePresence(client, "board/people", { user, locked });
   const people = presence.value.flatMap(({ metadata }) => Person.safeParse(metadata).data ?? []);
 
@@ -71,9 +74,15 @@ export function Board({ client, user }) {
           {isLive && `: ${[...new Set(people.map((it) => it.user))].join(", ")}`}
         </p>
         {cards.readError && <p role="alert">Cannot read the board: {cards.readError.message}</p>}
-        {cards.writeError && <p role="alert">Your change failed: {cards.writeError.message}</p>}
+        {cards.writeError && <p role="alert">Your change failed: {reason(cards.writeError)}</p>}
       </header>
-      <Form label="New card" button="Add" onSubmit={add} />
+      <Form
+        label="New card"
+        button="Add"
+        text={fields.get("title") ?? ""}
+        onType={(text) => setField("title", text || null)}
+        onSubmit={add}
+      />
       <div className="columns" aria-busy={cards.isMoving}>
         {COLUMNS.map((heading, column) => (
           <section
@@ -88,7 +97,12 @@ export function Board({ client, user }) {
               {cards.columns[column].map(renderCard)}
               {column === 0 &&
                 unsent.map((card) => (
-                  <UnsavedCard key={card.name} {...card} note="Not saved yet." action="Retry" />
+                  <UnsavedCard
+                    key={card.name}
+                    {...card}
+                    note={card.error ? `Not saved yet: ${reason(card.error)}` : "Not saved yet."}
+                    action="Retry"
+                  />
                 ))}
               {column === 0 && orphans.map(([name, title]) => (
                 <UnsavedCard

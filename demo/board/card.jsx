@@ -62,13 +62,13 @@ export function Card({ name, cards, draft, editingUser, onEdit, onDelete, childr
 }
 
 /** A title that only this browser has. */
-export function UnsavedCard({ title, isSending, note, error, action, retry, discard }) {
+export function UnsavedCard({ title, isSending, note, action, retry, discard }) {
   return (
     <li className="unsaved" aria-busy={isSending}>
       <span>{title}</span>
       {isSending ? <small>Saving…</small> : (
         <>
-          <p role="alert">{note} {error?.message}</p>
+          <p role="alert">{note}</p>
           <button type="button" onClick={firstClick(retry)}>{action}</button>
           <button type="button" onClick={firstClick(discard)}>Discard</button>
         </>

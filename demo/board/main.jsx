@@ -1,11 +1,16 @@
 import worker from "@kvorum/kvorum/browser/worker?worker&url";
 import { useBrowserReplica } from "@kvorum/kvorum/react";
-import { StrictMode } from "react";
+import { StrictMode, useState } from "react";
 import { createRoot } from "react-dom/client";
 import { Board } from "./board.jsx";
 import { keepFocus } from "./focus.js";
 import { Form } from "./form.jsx";
 import { signIn, signOut, token } from "./session.js";
+
+function SignIn() {
+  const [name, setName] = useState("");
+  return <Form label="Name" button="Sign in" text={name} onType={setName} onSubmit={signIn} />;
+}
 
 function App({ user }) {
   const replica = useBrowserReplica({ worker, endpoints: ["/kv"], token });
@@ -24,6 +29,6 @@ const root = document.getElementById("app");
 keepFocus(root);
 createRoot(root).render(
   <StrictMode>
-    {user === null ? <Form label="Name" button="Sign in" onSubmit={signIn} /> : <App user={user} />}
+    {user === null ? <SignIn /> : <App user={user} />}
   </StrictMode>,
 );

@@ -199,8 +199,11 @@ async function checkEditing(
   await anil.sees(/Offline/);
   for (const title of ["b", "c", "d"]) await anil.press("Add", title);
   await anil.sees(/(Retry.*){3}/s);
+  await anil.tab.evaluate(typeInto(anil.labelled("New card"), "half"));
   await anil.reload();
   await anil.sees(/Offline.*(Retry.*){3}/s);
+  assertEquals(await anil.tab.evaluate(`${anil.labelled("New card")}.value`), "half");
+  await anil.tab.evaluate(typeInto(anil.labelled("New card"), ""));
   await anil.pressOn("a", "→");
   await anil.pressOn("b", "Retry");
   await anil.sees(/Your change failed.*(Retry.*){3}/s);
@@ -329,7 +332,7 @@ async function checkHotReload(project: string, open: (url: string) => Promise<Ta
 
 async function checkLayout(page): Promise<void> {
   assertEquals(await axeViolations(page), []);
-  await page.setViewportSize({ width: 1100, height: 520 });
+  await page.setViewportSize({ width: 1100, height: 620 });
   await picture(page, "board");
   await page.setViewportSize(PHONE);
   assert(!await isTooWide(page));
