@@ -8,6 +8,7 @@ import {
   mirror,
   type MirrorOptions,
   type MirrorProgress,
+  namespaced,
   op,
   status,
 } from "../../src/client/mod.ts";
@@ -93,6 +94,8 @@ Deno.test("mirror() deletes no key for the progress of other prefixes", () =>
       const steps = mirror(source, target, { ...options, ...change });
       await assertRejects(() => steps.next(), KvorumError, "a prefix has changed");
     }
+    const elsewhere = mirror(namespaced(source, "other/"), target, options);
+    await assertRejects(() => elsewhere.next(), KvorumError, "a prefix has changed");
     assertEquals(await contents(target), before);
   }));
 

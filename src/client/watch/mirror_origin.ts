@@ -58,9 +58,9 @@ export class MirrorOrigin {
    */
   ruleFor(identity: HistoryIdentity, revision: number, isResumed: boolean): DeleteRule | null {
     if (this.differsFrom(identity, revision)) return () => refusal(OTHER_HISTORY);
-    // etcd does not identify its storage. But at the stored revision, its history lacks only the
-    // keys that an interrupted step has written since.
-    if (isResumed && !this.#identity?.members.length) {
+    // At the stored revision, the copied history lacks only the keys that an interrupted step has
+    // written since. This also notices what no identity shows, such as another namespace.
+    if (isResumed) {
       return ({ modRevision }) => modRevision > this.#storedAt ? null : refusal(OTHER_HISTORY);
     }
     if (this.#isProven) return null;

@@ -35,15 +35,19 @@ export class MirrorWriter {
   readonly #progressKey: Uint8Array | null;
   readonly #identityKey: Uint8Array | null;
   readonly #wait: { readonly signal: AbortSignal };
+  /** The second line of the stored identity. */
+  readonly #prefixes: string;
   #storedIdentity = "";
   #operations: Operation<unknown>[] = [];
   #byteLength = 0;
   #puts = 0;
   #deletes = 0;
 
-  constructor(target: KvorumClient, options: WriterOptions) {
+  constructor(source: KvorumClient, target: KvorumClient, options: WriterOptions) {
     this.prefix = toBytes(options.prefix ?? "", "prefix");
     this.#destPrefix = toBytes(options.destPrefix ?? this.prefix, "destPrefix");
+    const sourcePrefix = concatBytes([source.keyPrefix ?? EMPTY_BYTES, this.prefix]);
+    this.#prefixes = JSON.stringify([latin1(sourcePrefix), latin1(this.#destPrefix)]);
     this.#target = target;
     this.#progressKey = options.progressKey === undefined
       ? null
@@ -61,11 +65,6 @@ export class MirrorWriter {
         "Cannot use a progressKey among the mirrored keys: choose one outside destPrefix",
       );
     }
-  }
-
-  /** The second line of the stored identity. */
-  get #prefixes(): string {
-    return JSON.stringify([this.prefix, this.#destPrefix].map((prefix) => latin1(prefix)));
   }
 
   /** Reads what earlier runs have stored. */
