@@ -46,7 +46,7 @@ initial-cluster-state: new
 
 # ---- Retention ----
 
-# By default the member compacts its history near the quota. A retention turns that off: the member
+# By default the member compacts its history automatically. A retention turns that off: the member
 # then keeps that much history, such as one hour, and puts fail while it fills the quota.
 # auto-compaction-retention: 1h
 

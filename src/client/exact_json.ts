@@ -63,5 +63,8 @@ export function refuseRoundedCopy(before: string, after: string): void {
 }
 
 function isRounded(token: string): boolean {
-  return token[0] !== '"' && MAY_ROUND.test(token) && String(Number(token)) !== token;
+  if (token[0] === '"' || !MAY_ROUND.test(token)) return false;
+  // C and other languages print a double's fraction with 17 digits, which lose nothing.
+  const isDouble = token.includes(".") && Number(token).toPrecision(17) === token;
+  return !isDouble && String(Number(token)) !== token;
 }

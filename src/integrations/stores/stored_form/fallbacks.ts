@@ -40,10 +40,14 @@ export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (i
         if (!has(copy, leaf.shown) || traced.origins.get(fieldOf(copy))?.includes(leaf)) continue;
         const twinHas = (it: Traced | null, part: unknown) =>
           it !== null && at < copiesIn(it).length && has(copiesIn(it)[at], part);
-        const isAssigned = trial === null || twinHas(trial, leaf.shown) && !twinHas(trial, probe);
-        if (named !== null && isField(fallback) && leaf.shown !== undefined) {
-          const isWritten = twinHas(named, leaf.shown) && !twinHas(copied, probe);
-          if (isWritten !== isAssigned) throw new HiddenDataError();
+        const isNamed = named === null || !isField(fallback) ? null : twinHas(named, leaf.shown);
+        const isAssigned = trial === null
+          ? isNamed ?? true
+          : twinHas(trial, leaf.shown) && !twinHas(trial, probe);
+        // The function may also name the field to copy it, or to give it a default.
+        const isExplained = twinHas(copied, probe) || twinHas(copied, leaf.shown);
+        if (isNamed && !isAssigned && !isExplained && leaf.shown !== undefined) {
+          throw new HiddenDataError();
         }
         if (!isAssigned) continue;
         // Safety: an item has no tag, and an object without one may have been parsed again.
@@ -88,20 +92,21 @@ function unlisting(update: Update, fallbacks: readonly Altered[]): Update {
 
 /** A fallback is what the schema also shows for other data. A conversion depends on the data. */
 function fallbacksOf(schema: Schema, root: Origin): Altered[] {
+  function showingTheSame(among: readonly Altered[], spoil: (leaf: Origin) => unknown): Altered[] {
+    function readSpoiled(all: readonly Altered[]) {
+      const parts = all.map(({ leaf }) => ({ path: leaf.path, to: spoil(leaf) }));
+      return validate(schema, withParts(root.stored, parts));
+    }
+    if (among.length === 0) return [];
+    const rejected = new Set(issuePaths(readSpoiled(among)).map(String));
+    const tolerant = among.filter(({ leaf }) => !rejected.has(`${leaf.path}`));
+    const { value, issues } = readSpoiled(tolerant);
+    return tolerant.filter(({ leaf }) => issues || isSame(partAt(value, leaf.path), leaf.shown));
+  }
   const altered = alteredIn(root);
-  if (altered.length === 0) return [];
-  return [
-    ...new Set([spoiled, extended].flatMap((spoil) => {
-      function readSpoiled(all: readonly Altered[]) {
-        const parts = all.map(({ leaf }) => ({ path: leaf.path, to: spoil(leaf) }));
-        return validate(schema, withParts(root.stored, parts));
-      }
-      const rejected = new Set(issuePaths(readSpoiled(altered)).map(String));
-      const tolerant = altered.filter(({ leaf }) => !rejected.has(`${leaf.path}`));
-      const { value, issues } = readSpoiled(tolerant);
-      return tolerant.filter(({ leaf }) => issues || isSame(partAt(value, leaf.path), leaf.shown));
-    })),
-  ];
+  // A lenient conversion also ignores an extension, but its result cannot be stored in its place.
+  const lenient = showingTheSame(showingTheSame(altered, extended), ({ shown }) => shown);
+  return [...new Set([...showingTheSame(altered, spoiled), ...lenient])];
 }
 
 function alteredIn(origin: Origin, holder?: Origin): Altered[] {
