@@ -23,7 +23,7 @@ export async function webProject(...names: (keyof typeof PACKAGES)[]): Promise<s
   const modules = `${project}/node_modules`;
   const installed = `${(await installedTarball()).project}/node_modules/@kvorum`;
   cpSync(installed, `${modules}/@kvorum`, { recursive: true });
-  const dependencies = { "@kvorum/kvorum": "*" };
+  const dependencies: Record<string, string> = { "@kvorum/kvorum": "*" };
   for (const name of names) {
     const [version, ...peers] = PACKAGES[name];
     const cached = (await npmPackage(name, version, peers)).slice(0, -name.length);
