@@ -88,8 +88,12 @@ function isReachabilityProbe(request: Request): boolean {
  * {@linkcode guardPages} for an application's own web server, where the URL shows whether TLS is in
  * use.
  */
-export function guardOrigins(handler: FetchHandler, origins: readonly string[]): FetchHandler {
-  const guarded = guardPages(handler, new OriginPolicy({ origins }));
+export function guardOrigins(
+  handler: FetchHandler,
+  allowed: readonly string[] | OriginPolicy,
+): FetchHandler {
+  const policy = allowed instanceof OriginPolicy ? allowed : new OriginPolicy({ origins: allowed });
+  const guarded = guardPages(handler, policy);
   return (request) => guarded(request, request.url.startsWith("https:"));
 }
 

@@ -26,8 +26,8 @@ export interface BackupOptions {
    */
   readonly intervalMs?: number | undefined;
   /**
-   * Public keys of age (`age1…`). The private key of any of them decrypts the backups. It must not
-   * be present and undefined, as from an unset variable.
+   * Public keys of age (`age1…`). The private key of any of them decrypts the backups. It must
+   * not be present and undefined, as from an unset variable.
    *
    * @default {no encryption}
    */

@@ -3,6 +3,7 @@ import { connect, memberList } from "../../../src/client/mod.ts";
 import { InProcessMember } from "../../../src/host/embedded/mod.ts";
 import { PeerSecret } from "../../../src/host/membership/peer_secret.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
+import { until } from "../../support/until.ts";
 
 const [OLD, NEW] = ["o", "n"].map((letter) => letter.repeat(32));
 
@@ -41,6 +42,20 @@ Deno.test("InProcessMember.fetch() serves the dashboard's page", async () => {
   await using member = await InProcessMember.open(options);
   const response = await member.fetch(new Request("http://localhost/"));
   assertEquals(response.headers.get("content-type"), "text/html; charset=utf-8");
+});
+
+Deno.test("InProcessMember.fetch() admits the pages of a voter's client URL, and no others", async () => {
+  const clientUrls = ["https://n1.example"];
+  const options = { storage: memoryLogStore(), allowUnauthenticated: true, clientUrls };
+  await using member = await InProcessMember.open(options);
+  await member.ready;
+  const statusFor = async (origin) => {
+    const request = { method: "POST", body: "{}", headers: { origin } };
+    return (await member.fetch(new Request("https://n2.example/v3/maintenance/status", request)))
+      .status;
+  };
+  await until(async () => await statusFor(clientUrls[0]) === 200);
+  assertEquals(await statusFor("https://other.example"), 403);
 });
 
 Deno.test("InProcessMember.fetch() serves no peers without a secret, and open() rejects a weak one", async () => {

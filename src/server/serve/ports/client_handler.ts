@@ -37,7 +37,7 @@ import { SecureFolder } from "../secure/secure_folder.ts";
 import type { Traffic } from "../../../net/sockets/counted_socket.ts";
 import { isWebSocketUpgrade } from "../../../net/websocket/handshake.ts";
 import { acceptWebSocket } from "../../../net/websocket/upgrade.ts";
-import { memberOrigins } from "./client_access.ts";
+import { memberOrigins } from "../../../api/cors/member_origins.ts";
 import { withDashboard } from "./dashboard.ts";
 import { respondNotReady } from "./starting.ts";
 

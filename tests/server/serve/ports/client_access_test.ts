@@ -1,14 +1,11 @@
 import { assertEquals } from "@std/assert";
+import { memberOrigins } from "../../../../src/api/cors/member_origins.ts";
 import type { BytesHandler } from "../../../../src/net/http2/bytes_exchange.ts";
 import { HeaderField } from "../../../../src/net/http2/hpack/header_field.ts";
 import { readRequestHead, type RequestHead } from "../../../../src/net/http2/request_head.ts";
 import { MembersTable } from "../../../../src/core/state_machine/members.ts";
 import { parseServeOptions } from "../../../../src/server/flags/serve_flags.ts";
-import {
-  forHosts,
-  memberOrigins,
-  withoutOrigin,
-} from "../../../../src/server/serve/ports/client_access.ts";
+import { forHosts, withoutOrigin } from "../../../../src/server/serve/ports/client_access.ts";
 
 const HERE = "http://10.0.0.1:2379/v3/kv/range";
 
