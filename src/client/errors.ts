@@ -222,6 +222,9 @@ export function outcomeUnknown(error: KvorumError): OutcomeUnknownError {
   return new OutcomeUnknownError(error.code, message, { cause: error });
 }
 
+/** Ends the message of a failed write that the client did not resend, because the server is etcd. */
+export const NOT_RESENT = "the server cannot deduplicate a retry";
+
 const OFFLINE = "offline: the write was not sent";
 
 /** The error for a write that a browser replica did not send, because it has no connection. */

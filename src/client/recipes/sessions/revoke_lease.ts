@@ -1,7 +1,7 @@
 import { pause } from "../../../platform/wait.ts";
 import { LEASE, type LeaseRevokeResponse } from "../../../proto/lease.ts";
 import type { KvorumClient } from "../../client.ts";
-import { OutcomeUnknownError } from "../../errors.ts";
+import { NOT_RESENT, OutcomeUnknownError } from "../../errors.ts";
 import { SESSION_RETRY_MS } from "../../limits.ts";
 
 /**
@@ -20,7 +20,9 @@ export async function revokeLease(
       return await client.call(LEASE.LeaseRevoke, () => ({ id, entry: {} }), ({ entry }) => entry);
     } catch (error) {
       const isLate = clock.nowMs() + SESSION_RETRY_MS >= endMs || shutdown.signal.aborted;
-      if (isLate || !(error instanceof OutcomeUnknownError)) throw error;
+      const wasNotResent = error instanceof OutcomeUnknownError &&
+        error.message.endsWith(NOT_RESENT);
+      if (isLate || !wasNotResent) throw error;
     }
     await pause(clock, SESSION_RETRY_MS, shutdown.signal);
   }

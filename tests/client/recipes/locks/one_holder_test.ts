@@ -14,6 +14,7 @@ import {
   SessionLostError,
   tryLock,
 } from "../../../../src/client/mod.ts";
+import { NOT_RESENT } from "../../../../src/client/errors.ts";
 import { aborted } from "../../../../src/client/recipes/wait.ts";
 import { MemberError } from "../../../../src/backend/errors.ts";
 import { turn, watched, withClient } from "../fixture.ts";
@@ -76,7 +77,7 @@ test("lock() repeats a release of unknown outcome, as after a short outage of et
   const result = lock(client, "reports", () => {
     const resume = intercept(client, () => {
       resume();
-      return Promise.reject(new OutcomeUnknownError("UNAVAILABLE", "the connection was lost"));
+      return Promise.reject(new OutcomeUnknownError("UNAVAILABLE", NOT_RESENT));
     });
     return "done";
   });
