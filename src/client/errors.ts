@@ -222,7 +222,7 @@ export function outcomeUnknown(error: KvorumError): OutcomeUnknownError {
   return new OutcomeUnknownError(error.code, message, { cause: error });
 }
 
-/** Ends the message of a failed write that the client did not resend, because the server is etcd. */
+/** Ends the message of a failed write that was not resent, because the server is etcd. */
 export const NOT_RESENT = "the server cannot deduplicate a retry";
 
 const OFFLINE = "offline: the write was not sent";

@@ -214,6 +214,6 @@ Deno.test("kvorum snapshot list shows the histories, between which a restore doe
     RegExp(`^${time} +123 +${history} +6 `, "m"),
   );
   const { stderr } = await cli.run(["snapshot", "status", dir]);
-  assertEquals(stderr.match(/\S+\.snapshot/g), saved.slice(1));
+  assertEquals(stderr.match(/\S+\.snapshot/g), saved);
   assertStringIncludes(await cli.fails(`snapshot list ${dir}/missing`), "no such file");
 });
