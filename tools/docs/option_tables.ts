@@ -11,7 +11,7 @@ interface Option {
 }
 
 const PROPERTY = /^ {2}\/\*\*((?:(?!\*\/)[^])*)\*\/\n {2}(?:readonly )?(\w+)\??[:(]/gm;
-const BASE = /\b(Omit|Pick)<(\w+),([^>]*)>|\b([A-Z]\w+)/g;
+const BASE = /\b(Omit|Pick)<\s*(\w+),([^>]*)>|\b([A-Z]\w+)/g;
 /** Options that only Kvorum's own tests set. */
 const UNLISTED = ["clock", "prng"];
 
