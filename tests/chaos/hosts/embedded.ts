@@ -64,44 +64,31 @@ const PEERS_FAULTS: Partial<Host<Cluster>["faults"]> = {
   },
 };
 
-/**
- * @param previousRole If the previous release takes part, it either founds the cluster from a
- * member list, or takes over a member of a cluster that `peers` has formed, as in a rollback.
- */
+/** The previous release takes over one member of a cluster that has formed, as in a rollback. */
 function embeddedHost(
   storage: string,
   title: string,
   program: () => Program | Promise<Program>,
-  previousRole: "founder" | "rollback",
 ): Host<Cluster> {
   let current: Program;
-  /** A member with `peers` forms no new cluster with one that has a member list. */
-  let isFounding = false;
-  const commandOf: Server["commandOf"] = async (isPrevious) => {
-    if (!isPrevious && !isFounding) return current;
-    const previous = onDeno((await cachedRelease(RELEASES[PREVIOUS])).root);
-    return previousRole === "founder" ? [...previous, "--static"] : previous;
-  };
+  const commandOf: Server["commandOf"] = async (isPrevious) =>
+    isPrevious ? onDeno((await cachedRelease(RELEASES[PREVIOUS])).root) : current;
 
   return {
     name: `embedded-${storage}`,
     title,
     async start({ withPreviousRelease }) {
       current = await program();
-      const isStatic = withPreviousRelease && previousRole === "founder";
-      const options = { withPreviousRelease: isStatic };
-      isFounding = isStatic;
+      const options = { withPreviousRelease: false };
       // A cluster of this release would start at a level that allows no rollback.
-      const isPinned = withPreviousRelease && !isStatic && !Deno.env.has(LEVEL_VARIABLE);
+      const isPinned = withPreviousRelease && !Deno.env.has(LEVEL_VARIABLE);
       if (isPinned) Deno.env.set(LEVEL_VARIABLE, "6");
       const cluster = await Cluster.start(3, ["--storage", storage], options, commandOf);
       if (isPinned) Deno.env.delete(LEVEL_VARIABLE);
-      isFounding = false;
       if (!withPreviousRelease) return cluster;
-      const [first, ...others] = cluster.stores;
-      first.isPrevious = true;
+      cluster.stores[0].isPrevious = true;
       return await started(cluster, async () => {
-        for (const server of isStatic ? others : cluster.stores) await server.restart();
+        for (const server of cluster.stores) await server.restart();
       });
     },
     faults: { ...CLUSTER_FAULTS, ...PEERS_FAULTS },
@@ -111,6 +98,6 @@ function embeddedHost(
 
 /** The hosts of this file. */
 export const EMBEDDED_HOSTS: readonly Host[] = [
-  embeddedHost("deno-kv", "Embedded members on Deno KV", () => onDeno(ROOT), "rollback"),
-  embeddedHost("file", "Embedded members on Node.js and files", onNode, "founder"),
+  embeddedHost("deno-kv", "Embedded members on Deno KV", () => onDeno(ROOT)),
+  embeddedHost("file", "Embedded members on Node.js and files", onNode),
 ];

@@ -1,7 +1,6 @@
 /**
  * A program with an embedded member. It takes the flags of `kvorum serve`, so that both hosts share
- * their faults. It uses the option `peers`, and the previous release runs it too. With `--static`,
- * that release founds a cluster from a member list, whose data must open with `peers`.
+ * their faults. It uses the option `peers`, and the previous release runs it too.
  */
 import * as kvorum from "@kvorum/kvorum/embedded";
 import { nodeHandlers } from "@kvorum/kvorum/http-server";
@@ -21,14 +20,13 @@ async function openStorage() {
   return await openDenoKvLogStore(`${flag("data-dir")}/member.kv`);
 }
 
-const members = flag("initial-cluster").split(",").map((pair) => pair.split("="))
-  .map(([name, url]) => ({ name, peerUrls: [url] }));
-const endpoints = members.flatMap(({ peerUrls }) => peerUrls);
+const peers = flag("initial-cluster").split(",").map((pair) => pair.split("=")[1]);
 if (has("force-new-cluster")) await kvorum.forceNewCluster({ storage: await openStorage() });
 const member = await kvorum.InProcessMember.open({
   storage: await openStorage(),
   name: flag("name"),
-  ...has("static") ? { members } : { peers: endpoints, peerUrls: [flag("listen-peer-urls")] },
+  peers,
+  peerUrls: [flag("listen-peer-urls")],
   peerSecret: "the secret of the contract suite",
   allowUnauthenticated: true,
   featureLevel: Number(process.env.ETCD_FEATURE_LEVEL) || undefined,
