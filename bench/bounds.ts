@@ -20,6 +20,9 @@
  *
  * deno task bench bounds [--parts NAME,…] [--scales 1,10] [--members N] [--rounds N] [--etcd PATH]
  *     [--only kvorum|etcd]
+ *
+ * Peak memory is resident memory, which for etcd includes its mapped database file. A pause is the
+ * longest delay of Kvorum's event loop, less any time spent waiting for a CPU.
  */
 import { ReadReplica } from "../src/host/read_replica/mod.ts";
 import { encodeUtf8 } from "../src/base/utf8.ts";

@@ -4,6 +4,9 @@
  * is not part of the model, so the results do not depend on the machine.
  *
  * deno task bench bucket [--seed N]
+ *
+ * The model charges $5 per million PUTs or LISTs, and $0.40 per million GETs. With several writers,
+ * the instance that appends for the others makes most of the puts.
  */
 import { lock, type Store } from "../src/host/serverless/mod.ts";
 import { type Counts, ModelBucket } from "../tests/extras/bucket/model_bucket.ts";

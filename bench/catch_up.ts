@@ -9,6 +9,9 @@
  * those that the adapter returns, delayed as by a link of `--mbits` (default 100); PostgreSQL sends
  * twice as many, in hexadecimal. `--only puts` takes about 90 s. Needs PostgreSQL and the
  * repository's history.
+ *
+ * The target for opening is 1.5 times the store plus the writes meanwhile, and for a `get` twice
+ * those writes.
  */
 import { randomBytes, randomInt } from "node:crypto";
 import { type SharedDatabase, status, type Store } from "../src/host/serverless/mod.ts";

@@ -7,6 +7,20 @@
  *
  * `--against` adds the server and the client of another checkout, and `--without-pings` a client
  * that never pings.
+ *
+ * Each round starts new servers and one process with all clients, which are spread over the
+ * members. Memory is the growth of the members' resident memory while the clients connect and
+ * watch, so it includes the code and the heap that a new process adds once. Half as many events as
+ * are measured then warm up both sides. Each put waits until every client has decoded the previous
+ * event.
+ *
+ * For the reconnection, the clients close their sockets, and the time ends when all have the event
+ * of the next put. A WebSocket closes with its handshake, and the Go client without one. The gets
+ * go from another process to the leader, as JSON on one connection.
+ *
+ * Kvorum's clients share their timers, and have 60 s for `connectTimeoutMs`. With the default,
+ * 10,000 clients on one event loop time out and redial faster than they can connect. Idle time is
+ * measured for 11 s, which covers the longest interval of pings.
  */
 import { ROOT } from "../tests/support/built_once.ts";
 import {

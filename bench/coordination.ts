@@ -7,6 +7,16 @@
  *     [--against CHECKOUT]
  *
  * `--against` adds the client `other`: the server and the client of another checkout.
+ *
+ * Each client is one process that stays up for all rounds, and the first round of a row is
+ * discarded. Puts go to the leader, and watchers and waiters use nine connections across the
+ * members. Every client decodes each event and hands it to its watcher. A contender releases the
+ * lock at once and waits again, and the time starts when all are in line. Over gRPC the lock is the
+ * Go client's `concurrency.Mutex`, and over WebSockets it is Kvorum's `Lock`. In the row
+ * `lock-call`, each acquisition has a session of its own: Kvorum's client calls `lock()`, and the
+ * Go client opens a session, locks, and closes the session. Kvorum's client runs on Deno, and
+ * `etcd3` on Node.js. In the row `puts`, each client has one connection to each member, and every
+ * put creates a key.
  */
 import { fileURLToPath } from "node:url";
 import { npmPackage } from "../tests/runtimes/npm_program.ts";

@@ -4,6 +4,8 @@
  * and values 256.
  *
  * deno task bench durable_object [--only puts,wake,memory,bundle] [--rounds N] [--stores N]
+ *
+ * With `KVORUM_PACKED=1`, the Worker is built from the installed package.
  */
 import { gzipSync } from "node:zlib";
 import { Workerd } from "../tests/integrations/cloudflare/workerd.ts";

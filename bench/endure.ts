@@ -4,6 +4,10 @@
  * up, so that their memory shows a trend.
  *
  * deno task bench endure [--minutes N]
+ *
+ * Each store receives 4 kB puts to 500 keys, and is compacted every 30 s. Clients hold 500 quiet
+ * watches, three busy ones and one that is never read. One client holds a lock for the whole run,
+ * and three contend for another. Tokens expire after 60 s. Memory is resident memory.
  */
 import { PostgresServer } from "../tests/backend/serverless/postgres_server.ts";
 import { serveBackend } from "../tests/backend/serverless/serve_backend.ts";

@@ -33,6 +33,41 @@
  *
  * Needs Linux with user namespaces, and unshare, ip, nft and strace. The system `etcd` also needs
  * Go and etcd (default: the one on PATH).
+ *
+ * Each trial starts three members in a network namespace of its own. They reach each other through
+ * the proxy of `regions`, with socket buffers of at most 256 KiB and TCP Reno. Clients reach every
+ * member directly. The data directories are in `/dev/shm`, so that only the chosen member has a
+ * slow disk.
+ *
+ * These clients start on each member before the fault, each on its own connection. All but one
+ * watcher have all three URLs. Calls start at fixed intervals, also while earlier ones wait.
+ *
+ * - One writer puts 10 bytes four times a second, and another 200 kB once a second. That makes 4.8
+ *   Mbit/s in the cluster.
+ * - A reader makes four gets a second, with a deadline of 2 s.
+ * - Four clients hold a lock each, two with a TTL of 4 s and two with 10 s.
+ * - Two clients only watch the small puts. An event that has not arrived when the last call ends
+ *   counts as late until then.
+ *
+ * - `killed`, `frozen`: `SIGKILL`, after which connections are refused; `SIGSTOP`.
+ * - `dead-machine`: nftables drops all packets of the member, those of its clients too.
+ * - `hung-disk`, `slow-disk`: strace delays each fsync for the whole trial, or by 2 s.
+ * - `cut-off`, `cut-inbound`, `cut-outbound`: nftables drops the packets between the member and
+ *   both peers, or one direction of them.
+ * - `cut-from-one`: The same between the leader and one follower.
+ * - `slow-link`: The member's links carry 1 Mbit/s. In `all:slow-links`, all carry 5 Mbit/s.
+ * - `packet-loss`: The member's links lose 10% of their packets, and the large values have 500 kB.
+ * - `black-hole`: The member's links drop packets of over 1,400 bytes.
+ * - `reset-accepted`, `reset-dialled`: The peer connections that the member accepted, or dialled,
+ *   lose their bytes for 300 ms and then close.
+ * - `silent-accepted`, `silent-dialled`: Those connections lose all packets, but new ones work.
+ *
+ * Embedded members use the file log and Deno's WebSockets, and their clients connect by URL too.
+ *
+ * etcd's Go client has the same deadlines and TTLs, `WithRequireLeader`, and a ping every 10 s. Its
+ * watches and renewals start on one member, but it sends its calls to all members in turn, and does
+ * not retry a put whose outcome is unknown. A watch that ends is opened again. A lock counts as
+ * lost when its holder is told: by the session in etcd, and by the lock's signal in Kvorum.
  */
 import { fileURLToPath } from "node:url";
 import { memoryDir } from "../tests/support/etcd_process.ts";

@@ -6,6 +6,13 @@
  *   [--settle-seconds N]
  *
  * `--project` names a project with the package installed; by default the checkout is packed.
+ *
+ * The package runs from Node.js 26, with only `PATH` and `HOME` set. CPU time and memory include
+ * all child processes. A first round, which is discarded, fills the caches.
+ *
+ * Both clusters run at once, and the measurement starts after a minute. Until then V8 compiles the
+ * idle paths, which doubles a member's CPU time. Each watcher has its own connection, and both
+ * clients ping every 10 s. The watchers' own process loads Kvorum's client from the source.
  */
 import { ROOT } from "../tests/support/built_once.ts";
 import { ETCD, LocalCluster, type Program, ServerProcess } from "../tests/support/local_cluster.ts";

@@ -4,6 +4,11 @@
  * deno task bench indexeddb [--rounds N]
  *
  * With `KVORUM_PACKED=1`, the page is built from the installed package.
+ *
+ * Both libraries run in one page of Chromium, with a profile on disk and 100-byte values.
+ * idb-keyval has no watch, so its writer posts to a `BroadcastChannel`, and the other tab then
+ * reads the key. That row includes one message back to the writer. The row `four-requests` is the
+ * limit for Kvorum's put: the same IndexedDB requests without the store.
  */
 import { pathToFileURL } from "node:url";
 import { Site } from "../tests/host/browser/site.ts";

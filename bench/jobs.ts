@@ -4,6 +4,10 @@
  * take turns. Needs Linux.
  *
  * deno task bench jobs [--only workers|idle|cluster|backlog] [--jobs N] [--rounds N] [--level N]
+ *
+ * A busy worker sends at most one request per job, even for a job with a delay or a `jobId`. A job
+ * for an idle worker takes four requests: the worker's `Wait`, the enqueue, the claim and the
+ * completion.
  */
 import { freePorts } from "../tests/support/free_ports.ts";
 import { flag } from "../tools/program.ts";

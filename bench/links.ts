@@ -5,6 +5,16 @@
  *
  * `--against` adds the server and the client of other checkouts. The cases are `watch`, `holder`,
  * `list`, `replica`, `lag`, `holder-lag` and `browser`.
+ *
+ * There are five links: `regions` and `ocean` (200 Mbit/s, with round trips of 80 and 150 ms), a
+ * branch office (5 Mbit/s, 80 ms), a phone (0.8 Mbit/s, 100 ms), and one that collapses from 200 to
+ * 0.8 Mbit/s (100 ms). Each release has its own member, which runs from its source on Deno and
+ * stores in memory. Its own client reaches it through a TCP proxy with the link's delay and
+ * bandwidth, and without packet loss. The data are values of 32 kB: 24 MB, or as much as the link
+ * carries in 20 s. A get follows 200 ms after the previous one, with a deadline of 60 s. The last
+ * link collapses after a quarter of the data or of the writes, and a watch then reads for 20 s
+ * more. The lag of a replica is the time since the first write that it lacks was acknowledged. The
+ * writes must take 15 s, or the machine was too slow for the result to count.
  */
 import { pathToFileURL } from "node:url";
 import { connect, FetchTransport } from "../src/client/mod.ts";

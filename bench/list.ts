@@ -3,6 +3,10 @@
  * The peer is a plain live view that only counts the keys. Needs Chromium.
  *
  * deno task bench list [--keys N] [--rounds N]
+ *
+ * 64 writers add keys with random names, one put each, while a page in Chromium follows their
+ * prefix. CPU time is that of the page's main thread. The subscriber only reads the list's length,
+ * so rendering is not included. A task's length is wall-clock time.
  */
 import { connect } from "../mod.ts";
 import { Site } from "../tests/host/browser/site.ts";

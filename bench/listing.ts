@@ -6,6 +6,12 @@
  * Each cluster has default settings, three members and 300,000 keys, unless a flag says otherwise.
  * Kvorum and etcd alternate for five rounds, after one that is discarded. Needs Go and etcd
  * (default: the one on PATH).
+ *
+ * Etcd's Go client reads a prefix as `kube-apiserver` does: in pages of 500 keys, all at the
+ * revision of the first page. It sends its requests to the members in turn, and checks the count of
+ * every page. Values have 256 bytes. The same client starts 200 writes a second, also while earlier
+ * ones wait. They create, change and delete keys in equal shares, at random places in the prefix.
+ * Both clusters stay up for all rounds and keep their history, and the first round is discarded.
  */
 import { ETCD, KVORUM, LocalCluster, type Program } from "../tests/support/local_cluster.ts";
 import { flag, integerFlag } from "../tools/program.ts";

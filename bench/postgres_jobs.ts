@@ -6,6 +6,9 @@
  * Each measurement has a new database with a backlog of empty jobs, which worker processes drain.
  * Every queue has its default settings, and syncs each commit. Needs PostgreSQL, and downloads both
  * packages.
+ *
+ * The time starts when every worker process holds a job. pg-boss's `work` pauses between single
+ * jobs, so its workers call `fetch` and `complete` in a loop instead.
  */
 import { PostgresServer } from "../tests/backend/serverless/postgres_server.ts";
 import { flag } from "../tools/program.ts";

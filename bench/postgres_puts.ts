@@ -8,6 +8,10 @@
  * the round trips (default 0 and 8 ms). `--commit-ms` delays every commit, as a distant synchronous
  * standby does. `--locks` holds that many locks meanwhile.
  * Needs PostgreSQL and the repository's history.
+ *
+ * A round trip is one call of the adapter that reads or writes the log; snapshots are not counted.
+ * The instances share one core. Each plain writer has a pool of four connections, as an instance
+ * does, and each caller updates a row of its own.
  */
 import pg from "pg";
 import process from "node:process";

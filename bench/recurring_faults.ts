@@ -13,6 +13,14 @@
  *     memory    the resident memory of each member at the end of the minute, in MiB
  *
  * Needs Linux with user namespaces, and unshare, ip, nft and strace.
+ *
+ * The members use Deno KV files in `/dev/shm`. Of the two followers, the one with more clients gets
+ * the fault. A killed member restarts with its data.
+ *
+ * The same 19 clients run throughout, with a password, all URLs and default options. Three write
+ * small values, three read them, and three watch them. One writes 200 kB a second, six hold a lock
+ * each, and three take turns to increment a count under one lock, with its fencing token. A stale
+ * read, a skipped event, a second holder and a wrong count each count as a failure.
  */
 import { fileURLToPath } from "node:url";
 import { memoryDir } from "../tests/support/etcd_process.ts";

@@ -11,6 +11,19 @@
  *
  * Rows: puts, burst, backlog, slow-follower, catch-up, snapshot, trips. `snapshot` is
  * `catch-up` with a log so short that the follower needs a snapshot.
+ *
+ * A proxy gives each pair of members one link, on which their connections take turns. The kernel's
+ * socket buffers keep their default sizes. Clients reach their member directly, through the JSON
+ * gateway of either product, and retry nothing. During large puts, each member serves a get every
+ * 100 ms, and Kvorum's client holds six locks with the default TTL on the followers.
+ *
+ * Catching up is timed from the start of the follower's process until it reports the leader's
+ * revision. The values have 100 kB. A busy follower has 30 callers, each of which pauses for up to
+ * one round trip between its calls.
+ *
+ * The rows `catch-up` and `slow-follower` give no time for etcd, which does not finish behind the
+ * proxy. In `catch-up`, its leader sends several times the missing data. Compare the row `snapshot`
+ * instead.
  */
 import { fileURLToPath } from "node:url";
 import { ETCD, KVORUM, type Program } from "../tests/support/local_cluster.ts";

@@ -5,6 +5,11 @@
  *
  * deno task bench serverless [--database both|deno-kv|postgres] [--only requests,start] [--seconds
  * N] [--rounds N]
+ *
+ * Values have 100 bytes. A cold start covers `openStore` and the first read, with the retained
+ * history but without module loading. PostgreSQL's driver receives the snapshot as hexadecimal
+ * text, which is twice as large. The adapter for Deno KV comes from the source, so that its calls
+ * can be counted.
  */
 import { PostgresServer } from "../tests/backend/serverless/postgres_server.ts";
 import { startRemoteKv } from "../tests/backend/serverless/remote_kv.ts";

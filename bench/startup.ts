@@ -6,6 +6,9 @@
  *   [--etcdutl PATH]
  *
  * `--project` names a project with the package installed; by default the checkout is packed.
+ *
+ * The package runs from Node.js 26, with only `PATH` and `HOME` set. CPU time and memory include
+ * all child processes. A first round, which is discarded, fills the caches.
  */
 import { ETCD, LocalCluster, type Program } from "../tests/support/local_cluster.ts";
 import { flag, integerFlag, refuse } from "../tools/program.ts";

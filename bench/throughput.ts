@@ -12,6 +12,10 @@
  * idle. Needs Linux, Go, ss, openssl and etcd (default: the one on PATH).
  *
  * Rows: put-cold, put-64, put-1, put-1000, get-1, get-1000, put-large, tls-64, tls-1.
+ *
+ * CPU time and sends (TCP segments with data) are summed over the members. Disk bytes are per
+ * member, as the device counts them. Memory is the largest member's peak since it started: the rows
+ * of a round share one cluster, which keeps all their history.
  */
 import type { RuntimeName } from "../src/server/runtime/runtime.ts";
 import { kvorumCommand } from "../tests/support/server_runtime.ts";
