@@ -3,10 +3,11 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/file_driver.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
+const MODULES = new URL("../../../../src/backend/serverless/adapters/sqlite/", import.meta.url);
+
 /** Whether another process gets both locks for a write. */
 function isWritableByOther(path: string): boolean {
-  const module = new URL("../../../../src/backend/serverless/adapters/sqlite/", import.meta.url);
-  const script = `import { LockFile } from "${module}lock_file.ts";
+  const script = `import { LockFile } from "${MODULES}lock_file.ts";
     import { DatabaseSync } from "node:sqlite";
     new LockFile(Deno.args[0], DatabaseSync).acquire("write");
     new DatabaseSync(Deno.args[0]).exec("BEGIN IMMEDIATE");`;
@@ -35,3 +36,31 @@ for (const isExclusive of [false, true]) {
     }
   });
 }
+
+Deno.test("a paged FileDriver keeps others out after its process has copied the whole folder", async () => {
+  const [folder, copies] = [tempDirectory(), tempDirectory()];
+  const path = `${folder}/store.db`;
+  const script = `import { FileDriver } from "${MODULES}file_driver.ts";
+    const write = (isPaged) => new FileDriver(Deno.args[0], isPaged)
+      .transaction("write", (query) => query("DELETE FROM t")).then(() => "written", String);
+    console.log(await write(Deno.args[1] === "paged"));`;
+  const writeByOther = async (mode) => {
+    const args = ["eval", script, path, mode];
+    return new TextDecoder().decode(
+      (await new Deno.Command(Deno.execPath(), { args }).output()).stdout,
+    );
+  };
+  const driver = new FileDriver(path, true);
+  try {
+    await driver.transaction("write", (query) => query("CREATE TABLE t (id INTEGER)"));
+    for (const { name } of Deno.readDirSync(folder)) {
+      Deno.copyFileSync(`${folder}/${name}`, `${copies}/${name}`);
+    }
+    for (const outcome of await Promise.all(["paged", "shared"].map(writeByOther))) {
+      assertStringIncludes(outcome, "a paged store allows only one");
+    }
+  } finally {
+    driver.close();
+  }
+  assertEquals(await writeByOther("paged"), "written\n");
+});

@@ -12,6 +12,7 @@ import { setImmediate, setTimeout } from "node:timers/promises";
 import { assert } from "../../../../base/assert.ts";
 import type { Stoppable } from "../../../../base/clock.ts";
 import { messageOf } from "../../../../base/error_message.ts";
+import type { HeldLock } from "../../../../storage/file/held_lock.ts";
 import {
   closedError,
   DatabaseRejectedError,
@@ -29,11 +30,10 @@ import {
   truncationOf,
 } from "./files.ts";
 import { LockFile } from "./lock_file.ts";
-import { BUSY, commit, isBusy, rollBack } from "./locks.ts";
+import { BUSY, commit, isBusy, LOCK_WAIT_MS_MAX, rollBack } from "./locks.ts";
+import { lockAsOwner, requireNoOwner } from "./owner_lock.ts";
 import { ownershipError, renewReserve, takeOwnership } from "./sole_owner.ts";
 
-/** Shorter than the timeout of a store's calls, so that the error names the lock. */
-const LOCK_WAIT_MS_MAX = 3_000;
 /** A commit takes about one sync, and a longer pause would lose the lock to its next writer. */
 const LOCK_RETRY_MS = 1;
 /**
@@ -85,6 +85,8 @@ export class FileDriver implements SoleSqlDriver {
   readonly #statements = new Map<string, StatementSync>();
   readonly #lockFile: LockFile;
   #connection: DatabaseSync | null = null;
+  #ownerLock: HeldLock | null = null;
+  #owning: Promise<void> | null = null;
   /** The inode of the file that was first opened. */
   #inode: bigint | null = null;
   #isConfigured = false;
@@ -127,9 +129,22 @@ export class FileDriver implements SoleSqlDriver {
       await setTimeout(TURN_PAUSE_MS);
     }
     if (this.#connection === null) {
-      await this.#rejectTruncatedFile().catch((error) => Promise.reject(classify(error)));
+      await this.#checkBeforeOpening().catch((error) => Promise.reject(classify(error)));
+    }
+    if (this.isExclusive && !this.#isSalvaging && this.#ownerLock === null) {
+      await (this.#owning ??= this.#own().finally(() => this.#owning = null));
     }
     return await this.#retryWhileBusy(() => this.#attempt(mode, work));
+  }
+
+  async #own(): Promise<void> {
+    // Connecting creates the reserve.
+    await this.#retryWhileBusy(() => this.#attempt("read", () => {}));
+    this.#ownerLock = await lockAsOwner(this.#path).catch((error) => {
+      this.#disconnect();
+      throw classify(error);
+    });
+    if (this.#isClosed) this.#disconnect();
   }
 
   async #retryWhileBusy<T>(attempt: () => T): Promise<T> {
@@ -266,6 +281,8 @@ export class FileDriver implements SoleSqlDriver {
     this.#connection?.close();
     this.#connection = null;
     this.#lockFile.close();
+    this.#ownerLock?.close();
+    this.#ownerLock = null;
   }
 
   #attempt<T>(mode: "read" | "write", work: (query: Query) => T): T {
@@ -355,8 +372,9 @@ export class FileDriver implements SoleSqlDriver {
     this.#isConfigured = true;
   }
 
-  /** SQLite would open the remains of a file as a new database. */
-  async #rejectTruncatedFile(): Promise<void> {
+  async #checkBeforeOpening(): Promise<void> {
+    await requireNoOwner(this.#path);
+    // SQLite would open the remains of a file as a new database.
     const deadlineAtMs = performance.now() + CREATION_MS_MAX;
     for (let problem; (problem = truncationOf(this.#path)) !== null;) {
       if (performance.now() > deadlineAtMs) throw corruptionError(this.kind, problem);

@@ -2,6 +2,8 @@
 import type { DatabaseSync } from "node:sqlite";
 import { messageOf } from "../../../../base/error_message.ts";
 
+/** Shorter than the timeout of a store's calls, so that the error names the lock. */
+export const LOCK_WAIT_MS_MAX = 3_000;
 /** A commit blocks the event loop for at most this long while other processes finish reading. */
 export const READER_WAIT_MS = 50;
 /** Deno's errors carry no SQLite result code, so all runtimes are matched on SQLite's messages. */

@@ -44,14 +44,19 @@ export function renewReserve(connection: DatabaseSync, path: string): void {
 
 /** The error for a file that stays locked, if a paged store is or would be its only user. */
 export function ownershipError(path: string, isOwner: boolean): DatabaseRejectedError | null {
-  if (!isOwner && !hasReserve(path)) return null;
+  return isOwner || hasReserve(path) ? inUseError() : null;
+}
+
+/** The error for a file that a paged store cannot have to itself. */
+export function inUseError(): DatabaseRejectedError {
   return new DatabaseRejectedError(
     "the SQLite file is in use by another process or connection, and a paged store allows only one; " +
       "connect to that process instead",
   );
 }
 
-function hasReserve(path: string): boolean {
+/** Whether a paged store has opened the file before. */
+export function hasReserve(path: string): boolean {
   try {
     return sizeOf(reserveOf(path)) !== null;
   } catch (error) {
@@ -61,6 +66,7 @@ function hasReserve(path: string): boolean {
   }
 }
 
-function reserveOf(path: string): string {
+/** The path of a database's reserve. */
+export function reserveOf(path: string): string {
   return `${path}-reserve`;
 }
