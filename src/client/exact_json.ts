@@ -45,16 +45,18 @@ export function parseExact(json: string): unknown {
 }
 
 /**
- * A function sees only the rounded form of a long integer, so it cannot move one to another field.
+ * A function sees only the rounded form of a long number, so it cannot move one to another field.
  * @throws {TypeError} if `after` has such a rounded form, which `before` lacks
  */
 export function refuseRoundedCopy(before: string, after: string): void {
   if (!hasRoundedNumber(before)) return;
   const [stored, written] = [before, after].map((json) => new Set(json.match(STRING_OR_NUMBER)));
-  const isCopied = [...stored].filter(isRounded).map(Number).some((number) =>
-    Math.abs(number) > Number.MAX_SAFE_INTEGER && written.has(`${number}`) &&
-    !stored.has(`${number}`)
-  );
+  const isCopied = [...stored].filter(isRounded).some((token) => {
+    const rounded = `${Number(token)}`;
+    // Trailing zeros are no loss.
+    const isLossy = token.replace(/\.0+$|(?<=\.\d*[1-9])0+$/, "") !== rounded;
+    return isLossy && written.has(rounded) && !stored.has(rounded);
+  });
   if (isCopied) {
     throw new TypeError(
       "Cannot move or copy a number that JavaScript rounds: store it as text, or use a codec",

@@ -1,11 +1,14 @@
 /**
- * Finds the fields to which an update assigns the fallback that they already show, as in demoting
- * an unknown role to "viewer". Only a trial in which they show another value can tell.
+ * Finds the fields to which an update assigns the value that they already show, as in demoting an
+ * unknown role to "viewer".
+ *
+ * Invariant: such a field is assigned only if the function also yields that value in a trial on the
+ * stored one. The stored value may send the function into another branch, or make it throw. So
+ * further trials keep the field out of spreads, to see if the function names it.
  */
-import { ExactNumber } from "../../../client/exact_json.ts";
 import { hidesData, type Origin } from "./origins.ts";
 import { isSame, partAt, partOf, withParts } from "./parts.ts";
-import { issuePaths, type Schema, validate } from "./read_back.ts";
+import { isSameSpelling, issuePaths, type Schema, validate } from "./read_back.ts";
 import { HiddenDataError } from "./restore.ts";
 import { type NewTag, run, type Traced, type Update } from "./tags.ts";
 
@@ -20,16 +23,14 @@ interface Altered {
 export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (it: Traced) => void {
   const fallbacks = fallbacksOf(schema, update.root);
   if (fallbacks.length === 0) return () => {};
-  const probes = fallbacks.map(({ leaf }, at) => ({ path: leaf.path, to: probeOf(leaf, at + 1) }));
-  const probed = { ...update, decode: () => withParts(update.decode(), probes) };
-  const trial = tryRun(probed, newTag);
-  // A probe can send the function into another branch. These trials show if it names the field.
-  const named = tryRun(unlisting(update, fallbacks), newTag);
-  const copied = tryRun(unlisting(probed, fallbacks), newTag);
+  const parts = fallbacks.map(({ leaf }) => ({ path: leaf.path, to: leaf.stored }));
+  const withStored = { ...update, decode: () => withParts(update.decode(), parts) };
+  const raw = tryRun(withStored, newTag);
+  const unlisted = tryRun(unlisting(update, fallbacks), newTag);
+  const both = tryRun(unlisting(withStored, fallbacks), newTag);
   return (traced) => {
-    for (const [index, fallback] of fallbacks.entries()) {
+    for (const fallback of fallbacks) {
       const { leaf, holder } = fallback;
-      const probe = probes[index].to;
       const isItem = leaf.path.length > (holder ? holder.path.length + 1 : 0);
       const fieldOf = (it: unknown) => holder ? partOf(it, leaf.path[holder.path.length]) : it;
       const has = (it: unknown, part: unknown) =>
@@ -40,18 +41,17 @@ export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (i
         if (!has(copy, leaf.shown) || traced.origins.get(fieldOf(copy))?.includes(leaf)) continue;
         const twinHas = (it: Traced | null, part: unknown) =>
           it !== null && at < copiesIn(it).length && has(copiesIn(it)[at], part);
-        const isNamed = named === null || !isField(fallback) ? null : twinHas(named, leaf.shown);
-        const isAssigned = trial === null
-          ? isNamed ?? true
-          : twinHas(trial, leaf.shown) && !twinHas(trial, probe);
-        // The function may also name the field to copy it, or to give it a default.
-        const isExplained = twinHas(copied, probe) || twinHas(copied, leaf.shown);
-        if (isNamed && !isAssigned && !isExplained && leaf.shown !== undefined) {
-          throw new HiddenDataError();
-        }
-        if (!isAssigned) continue;
+        // Each is null if its trial says nothing.
+        const isSet = raw && twinHas(raw, leaf.shown) && !twinHas(raw, leaf.stored);
+        const isNamed = isField(fallback) && leaf.shown !== undefined
+          ? unlisted && twinHas(unlisted, leaf.shown)
+          : null;
+        if (isSet !== true && isNamed === false || isSet === false && isNamed === null) continue;
+        // The function has named the field only to copy it, or to give it a default.
+        if (isSet === false && (twinHas(both, leaf.stored) || twinHas(both, leaf.shown))) continue;
         // Safety: an item has no tag, and an object without one may have been parsed again.
-        if (!trial || isItem || holder && !traced.copies.has(holder)) throw new HiddenDataError();
+        const isTraced = !isItem && (!holder || traced.copies.has(holder));
+        if (!isSet || !isTraced) throw new HiddenDataError();
         traced.assigned.set(leaf, [...traced.assigned.get(leaf) ?? [], holder && copy]);
       }
     }
@@ -90,47 +90,32 @@ function unlisting(update: Update, fallbacks: readonly Altered[]): Update {
   return { ...update, change };
 }
 
-/** A fallback is what the schema also shows for other data. A conversion depends on the data. */
+/**
+ * A _fallback_ is a shown value that could also be stored in its place, unlike a converted unit.
+ * Another spelling of the stored value is none.
+ */
 function fallbacksOf(schema: Schema, root: Origin): Altered[] {
-  function showingTheSame(among: readonly Altered[], spoil: (leaf: Origin) => unknown): Altered[] {
-    function readSpoiled(all: readonly Altered[]) {
-      const parts = all.map(({ leaf }) => ({ path: leaf.path, to: spoil(leaf) }));
-      return validate(schema, withParts(root.stored, parts));
-    }
-    if (among.length === 0) return [];
-    const rejected = new Set(issuePaths(readSpoiled(among)).map(String));
-    const tolerant = among.filter(({ leaf }) => !rejected.has(`${leaf.path}`));
-    const { value, issues } = readSpoiled(tolerant);
-    return tolerant.filter(({ leaf }) => issues || isSame(partAt(value, leaf.path), leaf.shown));
-  }
+  const read = (all: readonly Altered[]) =>
+    validate(schema, withParts(root.stored, all.map(({ leaf }) => ({ ...leaf, to: leaf.shown }))));
   const altered = alteredIn(root);
-  // A lenient conversion also ignores an extension, but its result cannot be stored in its place.
-  const lenient = showingTheSame(showingTheSame(altered, extended), ({ shown }) => shown);
-  return [...new Set([...showingTheSame(altered, spoiled), ...lenient])];
+  if (altered.length === 0) return [];
+  const rejected = new Set(issuePaths(read(altered)).map(String));
+  const valid = altered.filter(({ leaf }) => !rejected.has(`${leaf.path}`));
+  const { value, issues } = read(valid);
+  return valid.filter(({ leaf }) => issues || isSame(partAt(value, leaf.path), leaf.shown));
 }
 
 function alteredIn(origin: Origin, holder?: Origin): Altered[] {
-  const { stored, shown, parts } = origin;
-  const isRounded = stored instanceof ExactNumber && JSON.parse(JSON.stringify(stored)) === shown;
-  if (hidesData(origin) && !isRounded) return [{ leaf: origin, holder }];
+  const { shown, parts } = origin;
+  if (hidesData(origin) && !isRespelled(origin)) return [{ leaf: origin, holder }];
   return [...parts ?? []].filter(([name]) => Object.hasOwn(shown!, name))
     .flatMap(([, part]) => alteredIn(part, Array.isArray(shown) ? holder : origin));
 }
 
-function spoiled({ stored }: Origin): unknown {
-  return typeof stored === "number" ? stored * 1.000_001 : stored === null ? null : "\0";
-}
-
-/** Other data that resembles the stored data, so that it passes a check before the fallback. */
-function extended(leaf: Origin): unknown {
-  const { stored, shown } = leaf;
-  if (typeof stored === "string") return `${stored}x`;
-  if (!Array.isArray(stored) || !Array.isArray(shown)) return spoiled(leaf);
-  return [...stored, ...stored.filter((item) => !shown.some((it) => isSame(it, item)))];
-}
-
-/** What a fallback shows in the trial. If it can, it has the type that the function expects. */
-function probeOf({ stored, shown }: Origin, count: number): unknown {
-  if (typeof shown === "string") return `${shown}\0${count}`;
-  return typeof shown === "number" ? shown + count : stored;
+/** Whether a leaf shows its stored value in another type or letter case. */
+function isRespelled({ stored, shown }: Origin): boolean {
+  if (shown instanceof Date) return +new Date(stored as string ?? NaN) === +shown;
+  if (typeof shown !== "number") return isSameSpelling(stored, shown);
+  const text = typeof stored === "string" ? stored.trim() : JSON.stringify(stored);
+  return text !== "" && Number(text) === shown;
 }
