@@ -7,7 +7,7 @@ import { copyTree, mutate, sourceOf } from "../simulator/mutants/mutant_source.t
 import { KVORUM, LocalCluster, type Program } from "../support/local_cluster.ts";
 import { SOURCE_COMMAND } from "../support/server_runtime.ts";
 import { until } from "../support/until.ts";
-import { COMMANDS_LEVEL } from "../../src/base/level.ts";
+import { COMMANDS_LEVEL, LEVEL } from "../../src/base/level.ts";
 import { Member } from "../../src/backend/member/member.ts";
 import { openStorage } from "../../src/server/serve/data/data_directory.ts";
 import { REMINDED } from "../chaos/reminders.ts";
@@ -59,7 +59,7 @@ async function programWithNewFeature(dir: string): Promise<Program> {
   await copyTree(dir);
   const file = "proto/command.ts";
   const search = "const LEVELS: { readonly [K in CommandKind]?: number } = {";
-  const replace = `${search}\n  [CommandKind.Auth]: ${COMMANDS_LEVEL},`;
+  const replace = `${search}\n  [CommandKind.Auth]: ${LEVEL},`;
   const mutant = { name: "users need a level", file, search, replace };
   await Deno.writeTextFile(`${dir}/src/${file}`, mutate(sourceOf(mutant), mutant));
   const [deno, ...args] = SOURCE_COMMAND;
@@ -70,7 +70,7 @@ Deno.test({
   name: "A new feature waits until every member supports it, and then prevents a rollback",
   ignore: !hasHistory,
   fn: async () => {
-    const before = await cachedRelease(LEVEL_2);
+    const before = await cachedRelease(RELEASES[PREVIOUS]);
     const dir = await Deno.makeTempDir({ prefix: "kvorum-newcomer-" });
     const program = await programWithNewFeature(dir);
     await using cluster = new LocalCluster(3, ["--storage", "file"], before.program);
