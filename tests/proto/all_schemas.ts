@@ -9,7 +9,7 @@ import * as kvConnect from "../../src/proto/kv_connect.ts";
 import * as lease from "../../src/proto/lease.ts";
 import * as lock from "../../src/proto/lock.ts";
 import * as maintenance from "../../src/proto/maintenance.ts";
-import { fullNameOf } from "../../src/proto/names.ts";
+import { fullNameOf } from "./full_names.ts";
 import * as rpc from "../../src/proto/rpc.ts";
 import { type FieldSpec, type FieldSpecs, MessageSchema } from "../../src/proto/schema.ts";
 import * as watch from "../../src/proto/watch.ts";

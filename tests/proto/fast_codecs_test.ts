@@ -13,7 +13,7 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../src/proto/kv.ts";
-import { fullNameOf } from "../../src/proto/names.ts";
+import { fullNameOf } from "./full_names.ts";
 import { WatchResponse } from "../../src/proto/watch.ts";
 import { LocalMember } from "../support/local_member.ts";
 

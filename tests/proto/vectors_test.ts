@@ -3,7 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { decode, encodeToBytes } from "../../src/proto/codec.ts";
 import { fromJson, toJson } from "../../src/proto/json.ts";
-import { fullNameOf } from "../../src/proto/names.ts";
+import { fullNameOf } from "./full_names.ts";
 import { ALL_SCHEMAS, schemaNamed, withGenericCodec } from "./all_schemas.ts";
 
 const FOLDER = new URL("../vectors/proto/", import.meta.url);

@@ -1,8 +1,7 @@
 /** The gateway's HTTP responses, in etcd's format. */
 import { STATUS_CODE } from "@std/http/status";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
-import { MessageFault } from "./json_decode.ts";
-import { JsonSyntaxError } from "./json_scanner.ts";
+import { MessageFault } from "./message_fault.ts";
 import { notFound, TEXT_HEADERS } from "./not_found.ts";
 import { httpStatus, httpStatusText } from "./status.ts";
 
@@ -32,17 +31,12 @@ export function lineStreamResponse(lines: ReadableStream<Uint8Array>): Response 
   return new Response(lines, { headers: { ...JSON_HEADERS, ...UNBUFFERED } });
 }
 
-/** Whether an error means that the body is not a valid message. */
-export function isMalformed(thrown: unknown): thrown is Error {
-  return thrown instanceof JsonSyntaxError || thrown instanceof MessageFault;
-}
-
 /**
  * The error for a stream's first message. A malformed one gets the code Unknown, because etcd's
  * gateway passes on its decoder's error without a status.
  */
 export function streamFault(thrown: unknown): unknown {
-  return isMalformed(thrown) ? new RpcError(GrpcCode.UNKNOWN, thrown.message) : thrown;
+  return thrown instanceof MessageFault ? new RpcError(GrpcCode.UNKNOWN, thrown.message) : thrown;
 }
 
 /** An error as the last line of a stream. */

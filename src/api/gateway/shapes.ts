@@ -9,16 +9,11 @@ import type { BidiStream, ServedAs } from "../contract.ts";
 import type { HttpServiceSet } from "../served_api.ts";
 import { bodyOf, readBody } from "./body_intake.ts";
 import { decodeJson, decodeValue } from "./json_decode.ts";
-import {
-  errorLine,
-  isMalformed,
-  jsonResponse,
-  lineStreamResponse,
-  streamFault,
-} from "./responses.ts";
+import { errorLine, jsonResponse, lineStreamResponse, streamFault } from "./responses.ts";
 import { type AbortStream, isIdle, piecesBeforeLast, textStream } from "./text_stream.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { JsonMessages } from "./json_messages.ts";
+import { MessageFault } from "./message_fault.ts";
 import { GrpcCode } from "../../base/rpc_error.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
 import { encodeToBytes } from "../../proto/codec.ts";
@@ -109,7 +104,9 @@ export async function serveUnaryStream(
       }
     } catch (error) {
       // As in etcd's gateway, a malformed message ends the stream silently.
-      if (!isMalformed(error)) yield errorLine(reported(error, served.rpc.name, onInternalError));
+      if (!(error instanceof MessageFault)) {
+        yield errorLine(reported(error, served.rpc.name, onInternalError));
+      }
     } finally {
       await messages.cancel();
     }
@@ -189,9 +186,10 @@ async function receiveAll(
       else if (!await receive()) return;
     }
   } catch (error) {
+    if (error instanceof MessageFault) return;
     // A cancelled read means that the client has disconnected.
     const { code } = toRpcError(error);
-    if (!isMalformed(error)) call.end(code === GrpcCode.CANCELLED ? null : toRpcError(error));
+    call.end(code === GrpcCode.CANCELLED ? null : toRpcError(error));
   }
 }
 

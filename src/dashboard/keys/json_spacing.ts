@@ -1,13 +1,5 @@
 /** Keeps the white space of a one-line JSON value across an edit in the indented view. */
-
-/** White space, followed by a string, a punctuation mark or a literal. */
-const SPACED_TOKEN = /(\s*)("(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+)/g;
-
-interface Token {
-  /** The white space before it. */
-  readonly space: string;
-  readonly text: string;
-}
+import { type Token, tokensOf } from "../../base/json_syntax.ts";
 
 /** A member of an object, an element of an array, or the whole value. */
 interface Member {
@@ -73,10 +65,6 @@ function counterpartsOf(
   // The rest were renamed or changed.
   const rest = unused.values();
   return moved.map((old) => old ?? rest.next().value);
-}
-
-function tokensOf(json: string): Token[] {
-  return Array.from(json.trimEnd().matchAll(SPACED_TOKEN), ([, space, text]) => ({ space, text }));
 }
 
 function parse(tokens: readonly Token[]): Member {

@@ -125,7 +125,16 @@ export function indentJson(text: string): string {
   return result;
 }
 
-/** Removes the white space between the tokens of valid JSON. */
-export function compactJson(text: string): string {
-  return text.replace(TOKEN, "$1");
+/** A token of JSON. */
+export interface Token {
+  /** The white space before it. */
+  readonly space: string;
+  readonly text: string;
+}
+
+/** Splits valid JSON into its tokens. */
+export function tokensOf(json: string): Token[] {
+  return Array.from(json.matchAll(TOKEN))
+    .filter(([, text]) => text !== "")
+    .map(([whole, text]) => ({ space: whole.slice(0, -text.length), text }));
 }
