@@ -1,6 +1,11 @@
 /**
  * Forms a Raft cluster of tabs. Copy this file and `links.ts`, and call them in a worker: browsers
  * slow down the timers of a hidden page, and with them its heartbeats and elections.
+ *
+ * `member.status.leader` is `0n` while too few tabs are open, and calls then wait for a quorum. If
+ * the leader's tab crashes, the others wait for the election timeout, because they cannot dial it.
+ * Calls that need a newer feature level, such as `increment`, fail until all three members have run
+ * together.
  */
 import { type EmbeddedOptions, InProcessMember, StorageLockedError } from "@kvorum/kvorum/embedded";
 import { indexedDbLogStore } from "@kvorum/kvorum/storage/indexeddb";

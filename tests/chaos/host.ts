@@ -11,27 +11,79 @@ export const LEVEL_VARIABLE = "ETCD_FEATURE_LEVEL";
 
 /** The faults that only a browser has, with their headings in the manual. */
 export const PAGE_FAULTS = {
+  /**
+   * A tab that holds a lock follows a link, another tab takes the lock, and the first returns.
+   * WebKit must restore the page from its cache.
+   */
   backAndForward: "Back and Forward",
+  /** Reloads tabs whose worker is writing. Every database must stay usable. */
   workerReload: "Worker reload",
+  /** Hides both tabs behind a third, which delays their timers. */
   hiddenTab: "Hidden tab",
+  /**
+   * Like `storageErased`, with `Clear-Site-Data`. A replica then has one page from before and one
+   * from after.
+   */
   siteDataCleared: "Site data cleared",
 } as const;
 
 /** The faults that only a cluster has. */
 export const MEMBERSHIP_FAULTS = {
+  /**
+   * Shrinks a cluster to one member, and joins two members again, under the workloads. First, two
+   * members start on empty disks with the original member list, and must stop without serving.
+   */
   growth: "Growth from one member",
+  /**
+   * Erases both followers' data, forces a new cluster from the leader's, and joins them again.
+   * Members must agree, and HashKV must be unchanged. First, two members start on empty disks with
+   * the original member list, and must stop without serving. It runs once, after the workloads,
+   * because a new cluster ends every watch.
+   */
   twoDisksLost: "Two of three disks lost",
 } as const;
 
 /** The faults that every host must define or omit. */
 export const COMMON_FAULTS = {
+  /**
+   * The previous release creates the store and serves beside the current one, and is then upgraded.
+   * A store with one owner is only upgraded.
+   */
   previousRelease: "Previous release",
+  /**
+   * Kills the leader, an instance or the replica; crashes PostgreSQL; aborts the Durable Object;
+   * reloads a tab, and kills Chromium.
+   */
   kill: "Kill",
+  /** Stops a process, or blocks a tab's thread, for 3.5 s. */
   freeze: "Freeze",
+  /**
+   * Drops replies while another client is busy, and then cuts, delays and fragments connections at
+   * random. A retry must get its result.
+   */
   lostReplies: "Lost replies",
+  /**
+   * Drops all traffic for 4 s without closing a connection. A `lock` call that times out meanwhile
+   * must not keep the lock. Then keeps requests back, and delivers them after their client's next
+   * writes. None may take effect.
+   */
   silence: "Silent connection",
+  /**
+   * Fills the disk, or lowers the browser's quota or the object's size limit. On PostgreSQL, a
+   * trigger raises `disk_full`. Processes may stop; they are restarted and alarms are disarmed once
+   * there is space.
+   */
   storageFull: "Storage full",
+  /**
+   * Reads and writes through `localClient()` inside a `storage.transaction` that rolls back. No
+   * client may see those writes.
+   */
   undoneWrite: "Undone write",
+  /**
+   * Where the data survives, erases one member's data or a replica's copy, and nothing may be lost.
+   * Otherwise erases the only copy under running instances, which must not then acknowledge a write
+   * that is lost too.
+   */
   storageErased: "Storage erased",
 } as const;
 

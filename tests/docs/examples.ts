@@ -1,4 +1,4 @@
-/** Reads the examples out of the README and the manual. CONTRIBUTING.md describes the format. */
+/** Reads the examples out of the Markdown. docs/internals/documentation.md describes the format. */
 import { isFile } from "../../tools/source_files.ts";
 
 /** A `ts` block, or one command of a `console` block. */

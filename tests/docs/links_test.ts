@@ -34,7 +34,6 @@ const PAGES = [
   "demo/README.md",
   "tests/README.md",
   "tests/chaos/README.md",
-  "tests/core/raft/README.md",
   "tests/simulator/README.md",
   "tools/release/README.md",
 ];

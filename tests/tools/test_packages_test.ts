@@ -13,7 +13,7 @@ Deno.test("deno task start downloads no package that only tests use", () => {
     assertEquals(
       found,
       null,
-      `${file} must not list these; see "Add a dependency" in CONTRIBUTING.md`,
+      `${file} must not list these; see "Add a dependency" in docs/internals/conventions.md`,
     );
   }
 });

@@ -46,6 +46,9 @@ const running = /* @__PURE__ */ new Map<string, Promise<unknown>>();
  *
  * The user's locks expire by their TTL.
  *
+ * If Firefox blocks the site's cookies, its tabs can neither reach each other nor store data. Only
+ * the calling tab is then signed out, so the user must close the others.
+ *
  * @param name The `name` option of {@linkcode openBrowserReplica}.
  * @throws {StorageLockedError} if a frozen tab keeps a copy from being erased. The other tabs are
  * signed out, and the next open or sign-out completes the erasure.

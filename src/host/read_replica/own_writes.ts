@@ -41,6 +41,11 @@ export function timeoutOf({ deadlineMs, remoteDeadlineMs }: CallContext): number
  * cut off or the deadline is near, the write succeeds, and its client's reads wait instead.
  *
  * Safety: those reads are not forwarded, because the next read of the copy would go back in time.
+ *
+ * Two kinds of write must wait for the copy of a connected replica, or fail: a transaction that
+ * puts a key with a lease, as a lock does, and a write that names no key. While the replica is
+ * reconnecting or reloading, they succeed, and all serializable reads of their client wait instead.
+ * Reads never wait for a revocation, so a reloading replica may still show a revoked lease's keys.
  */
 export class OwnWrites {
   readonly #replicator: Replicator;

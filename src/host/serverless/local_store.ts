@@ -6,6 +6,9 @@ import { type LocalStore, openInstance } from "./instance.ts";
  * Like `openStore`, for an instance without `fetch`. A bundler then leaves out the HTTP protocols,
  * so use it in a page. Instances of both kinds can share a store.
  *
+ * With `openStore` in a page, `fetch` serves the API but not the dashboard. A bundler includes the
+ * dashboard only with the export condition `worker` or `workerd`, which Wrangler sets.
+ *
  * @example Usage
  * ```ts
  * import { openLocalStore } from "@kvorum/kvorum/serverless";

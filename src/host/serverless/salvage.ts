@@ -31,6 +31,10 @@ export interface Salvage {
  * Checks every page of a paged store, and backs up what is readable. It changes nothing, and also
  * works on a store that no longer opens. No instance may have the store open.
  *
+ * If an entry of the store's log cannot be read or applied, the backup has the state before that
+ * entry. A salvage can read a truncated SQLite file, and first rolls back any commit that a crash
+ * interrupted. If the root page of the index is lost, it lists all keys as lost.
+ *
  * @throws {StoreDataError} if there is no paged store, or its checkpoint is unreadable
  * @throws {KvorumError} with code `FAILED_PRECONDITION` if the file is missing or in use
  *

@@ -1,4 +1,9 @@
-/** A Durable Object in workerd, with a paged store. Half of its clients use transactions. */
+/**
+ * A Durable Object in workerd, with a paged store. Half of its clients use transactions.
+ *
+ * Nearly half of the calls that they make inside `storage.transaction` first run in a transaction
+ * that rolls back.
+ */
 import { Workerd } from "../../integrations/cloudflare/workerd.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { sleep } from "../../support/sleep.ts";

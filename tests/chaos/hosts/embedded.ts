@@ -1,4 +1,10 @@
-/** Clusters of three programs that each embed a member. */
+/**
+ * Clusters of three programs that each embed a member.
+ *
+ * They get the same faults as clusters of `kvorum serve`, but their members join without an
+ * operator's commands. `embedded-deno-kv` runs the source on Deno, as JSR serves it, and
+ * `embedded-file` runs the npm package on Node.js.
+ */
 import { fileURLToPath } from "node:url";
 import { node } from "../../runtimes/runtimes.ts";
 import { installedPackage } from "../../support/bundle_program.ts";

@@ -1,4 +1,4 @@
-/** The worlds that the search explores. `src/host/membership/README.md` lists their sizes. */
+/** The worlds that the search explores. */
 import type { Budget, Machine } from "./world.ts";
 
 export interface Scenario {

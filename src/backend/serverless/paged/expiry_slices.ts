@@ -2,6 +2,10 @@
  * A paged store can have a _backlog_ of due leases that takes many seconds to expire. No request
  * may see one of them, so the leases in a request's footprint expire first, and it overtakes the
  * others.
+ *
+ * The store finds those leases with the first of these searches that is within its limit: a read of
+ * the keys in the range, a read of the keys of the overdue leases, and a scan of all leases. If
+ * none is, the request waits while the store expires overdue leases, until one is.
  */
 import type { LeaseId } from "../../../base/ids.ts";
 import {
