@@ -70,6 +70,10 @@ export class SimulationError extends Error {
  * The program must wait only on `sleep` and its clients. An uncaught `KvorumError` restarts the
  * instance. Any other error, or a failed `ensure`, fails the run.
  *
+ * A dead letter stores its error's `stack`, which contains file paths, so a program with a job
+ * queue can run differently in another folder. To prevent that, set the error's `stack` to a fixed
+ * text in the worker's `onError`.
+ *
  * @throws {SimulationError} if the run fails
  *
  * @example Increment a counter from two instances
