@@ -40,7 +40,7 @@ export async function followView<T>(
   const replaceError = () => {
     if (!hasValue) set(stateWithoutValue(status, empty));
   };
-  for (const type of USER_EVENTS) status.addEventListener(type, replaceError);
+  for (const type of USER_EVENTS) status.listeners.add(type, replaceError);
   for (let failures = 0; !signal.aborted; failures++) {
     try {
       await reportValues(status, await source.open(), { ...source, set }, signal);
@@ -56,7 +56,7 @@ export async function followView<T>(
       );
     }
   }
-  for (const type of USER_EVENTS) status.removeEventListener(type, replaceError);
+  for (const type of USER_EVENTS) status.listeners.remove(type, replaceError);
 }
 
 /** An open view retries a refusal without an error, so the store itself reports it. */
@@ -76,7 +76,7 @@ async function reportValues<T>(
     else set(live.hasValue ? settled(live.value) : stateWithoutValue(status, empty));
   };
   const onUserLeaving = () => set(loading(empty), { isSilent: true });
-  status.addEventListener(USER_LEAVING_EVENT, onUserLeaving);
+  status.listeners.add(USER_LEAVING_EVENT, onUserLeaving);
   live.subscribe(report);
   live.addEventListener(REFUSAL_EVENT, (event) => {
     event.preventDefault();
@@ -87,7 +87,7 @@ async function reportValues<T>(
     await withSignals([signal, live.ended], aborted);
     live.ended.throwIfAborted();
   } finally {
-    status.removeEventListener(USER_LEAVING_EVENT, onUserLeaving);
+    status.listeners.remove(USER_LEAVING_EVENT, onUserLeaving);
     await live.close();
   }
 }

@@ -86,12 +86,13 @@ export class RangeView implements WriteObserver {
     const stopObserving = this.#writes.observe(this);
     this.store = new TaskStore(client.clock, NOT_LOADED.value, (set, signal) => {
       this.#set = set;
-      client.status.addEventListener("replaced", () => this.#onReplaced(), { signal });
+      client.status.listeners.add("replaced", this.#onReplaced);
       if (this.#changed.size > 0) this.#publish();
       const open = () => Live.followChanges(client, range, this.#onUpdate, { signal });
       return followView(client, { empty: null, open, set: this.#onStored }, signal);
     }, () => {
       stopObserving();
+      client.status.listeners.remove("replaced", this.#onReplaced);
       this.#timer?.stop();
       this.#set = null;
       onIdle();
@@ -135,10 +136,10 @@ export class RangeView implements WriteObserver {
   }
 
   /** A restored cluster may never reach the revisions of earlier writes. */
-  #onReplaced(): void {
+  readonly #onReplaced = () => {
     this.#dropReceipts();
     this.#publishSoon();
-  }
+  };
 
   #dropReceipts(): void {
     this.#receipts.clear();

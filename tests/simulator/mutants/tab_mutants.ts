@@ -17,7 +17,7 @@ export const TAB_MUTANTS: readonly Mutant[] = [
   {
     name: "tabs: views keep the previous user's keys",
     file: "client/recipes/live/live.ts",
-    search: 'this.#status.addEventListener("userchange", this.#onUserChange);',
+    search: 'this.#status.listeners.add("userchange", this.#onUserChange);',
     replace: "",
     caughtBy: RANDOM,
   },
