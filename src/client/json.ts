@@ -13,6 +13,8 @@ export type Jsonified<T> = T extends { toJSON(): infer Json } ? Json
 
 /** What JSON writes for an emptied object, a lost number, a typed array and a `Buffer`. */
 const SUSPECT = /\{(?:\}|"0":|"type":"Buffer")|null/;
+/** A deeper value may have a cycle. */
+const PLAIN_DEPTH_MAX = 32;
 
 /**
  * Like `JSON.stringify`.
@@ -54,4 +56,16 @@ function rejectChanged(given: unknown): void {
     ? "await it first"
     : "convert it, omit it with toJSON or a private field, or use another codec";
   throw new TypeError(`Cannot store a value of type ${type}, which JSON writes as {}: ${advice}`);
+}
+
+/** Whether `JSON.parse` could have returned a value. False also for a very deep one. */
+export function isPlainJson(value: unknown, depth = 0): boolean {
+  if (typeof value === "number") return Number.isFinite(value);
+  if (typeof value === "string" || typeof value === "boolean" || value === null) return true;
+  if (typeof value !== "object" || "toJSON" in value || depth === PLAIN_DEPTH_MAX) return false;
+  if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return false;
+  for (const part of Array.isArray(value) ? value : Object.values(value)) {
+    if (!isPlainJson(part, depth + 1)) return false;
+  }
+  return true;
 }
