@@ -1,7 +1,7 @@
 /** Writes the reference of commands, flags, metrics and limits as Markdown, from the source. */
 import * as limits from "../../src/base/limits.ts";
-import { ETCD_FLAGS } from "../../src/server/flags/etcd_flags.ts";
 import { describeFlag, type FlagSpec } from "../../src/server/flags/flags.ts";
+import type { ServeFlag } from "../../src/server/flags/serve_flag.ts";
 import { SERVE_FLAG_SECTIONS } from "../../src/server/flags/serve_flags.ts";
 import { IGNORED_FLAGS, REFUSED_FLAGS } from "../../src/server/flags/unsupported_flags.ts";
 import { helpFor } from "../../src/server/help.ts";
@@ -38,12 +38,12 @@ export function commandSections(): string {
 
 /** The flags of `kvorum serve`, in the sections of its help. */
 export function flagTables(): string {
-  const rowOf = (spec: FlagSpec) => [
-    `\`--${spec.name}\`${ETCD_FLAGS.has(spec.name) ? "" : " †"}`,
+  const rowOf = (spec: ServeFlag) => [
+    `\`--${spec.name}\`${spec.origin === "etcd" ? "" : " †"}`,
     spec.default === "" ? "" : `\`${spec.default}\``,
     plain(describeFlag(spec)),
   ];
-  return Object.entries<readonly FlagSpec[]>(SERVE_FLAG_SECTIONS).map(([title, specs]) =>
+  return Object.entries(SERVE_FLAG_SECTIONS).map(([title, specs]) =>
     `### ${title}\n\n${table(["Flag", "Default", "Meaning"], specs.map(rowOf))}`
   ).join("\n\n");
 }

@@ -18,9 +18,6 @@ const SHORT: Readonly<Record<string, string>> = {
   "-w": "--write-out",
 };
 
-/** The flags whose empty value neither widens access nor changes other data. */
-const MAY_BE_EMPTY: ReadonlySet<string> = new Set(["user", "password", "label"]);
-
 /** Expands a short flag, keeping any `=value`. */
 function expandShortFlag(token: string): string {
   return token.replace(/^-[a-z](?==|$)/, (letter) => SHORT[letter] ?? letter);
@@ -52,7 +49,7 @@ export function splitCommandLine(
   }
   const flags = parseFlags(specs, flagTokens, environment);
   // Safety: an unset shell variable must not select the default, such as no TTL or no TLS.
-  refuseEmptyFlags(flags, specs.map(({ name }) => name).filter((name) => !MAY_BE_EMPTY.has(name)));
+  refuseEmptyFlags(flags, specs.filter(({ mayBeEmpty }) => !mayBeEmpty).map(({ name }) => name));
   return { flags, args, rest: end < 0 ? [] : tokens.slice(end + 1) };
 }
 

@@ -1,23 +1,28 @@
-import { type FlagSpec, type FlagValues, numberFlag, textFlag } from "./flags.ts";
-
-/** The limit on rotated files; use a log collector to keep more. */
-export const BACKUPS_MAX = 100;
-/** The default number of rotated files. */
-export const BACKUPS = 10;
+import type { FlagValues } from "./flags.ts";
+import {
+  type Needs,
+  OWN,
+  readWrite,
+  type ServeFlag,
+  serveNumber,
+  serveText,
+} from "./serve_flag.ts";
 
 /** The flags of the audit log, named like those of Kubernetes. */
-export const AUDIT_FLAGS: readonly FlagSpec[] = [
-  textFlag(
+export const AUDIT_FLAGS: readonly ServeFlag[] = [
+  serveText(
     "audit-log-path",
+    { ...OWN, needs: auditNeeds },
     "Audit log file: records each request with its user and keys. Default: none",
   ),
-  numberFlag("audit-log-maxsize", "Size (MB) at which the audit log is rotated.", 100, {
+  serveNumber("audit-log-maxsize", OWN, "Size (MB) at which the audit log is rotated.", 100, {
     least: 1,
     most: 1_000_000,
   }),
-  numberFlag("audit-log-maxbackup", "Number of rotated audit log files to keep.", BACKUPS, {
+  serveNumber("audit-log-maxbackup", OWN, "Number of rotated audit log files to keep.", 10, {
     least: 0,
-    most: BACKUPS_MAX,
+    // A log collector can keep more.
+    most: 100,
   }),
 ];
 
@@ -38,4 +43,10 @@ export function parseAudit(flags: FlagValues): AuditSettings | null {
     bytesMax: flags.number("audit-log-maxsize") * 1_000_000,
     filesMax: flags.number("audit-log-maxbackup"),
   };
+}
+
+function auditNeeds(path: string, flags: FlagValues): Needs {
+  if (path === "") return {};
+  const length = flags.number("audit-log-maxbackup");
+  return readWrite(path, ...Array.from({ length }, (_, i) => `${path}.${i + 1}`));
 }

@@ -1,33 +1,48 @@
-import { fileURLToPath } from "node:url";
 import { CommandError } from "../../base/command_error.ts";
-import { booleanFlag, durationFlag, type FlagSpec, type FlagValues, textFlag } from "./flags.ts";
+import type { FlagValues } from "./flags.ts";
+import {
+  type Needs,
+  OWN,
+  readWrite,
+  serveBoolean,
+  serveDuration,
+  type ServeFlag,
+  serveText,
+} from "./serve_flag.ts";
 import { LEVEL_FLAG, parseFeatureLevel } from "./level_flag.ts";
 import { parseInteger } from "./values.ts";
-import { pathAfterScheme } from "../runtime/system_syntax.ts";
+import { type BackendTarget, backendTarget, spoolOf } from "./backend_target.ts";
 
 /** The flags that name a serverless store. */
-const LOCATION_FLAGS: readonly FlagSpec[] = [
-  textFlag(
+const LOCATION_FLAGS: readonly ServeFlag[] = [
+  serveText(
     "backend",
+    { ...OWN, needs: backendNeeds, guard: { ifEmpty: "refuse" } },
     "Database that holds the store, instead of a Raft cluster: postgres://..., " +
       "sqlite:PATH, s3://BUCKET/PREFIX, the http(s):// URL of a Deno KV database, or " +
       "file:PATH for a Deno KV file.",
   ),
-  textFlag("backend-name", "Name of the store in the --backend database.", "default"),
-  textFlag("backend-schema", "PostgreSQL schema of the store's tables."),
-  booleanFlag(
+  serveText("backend-name", OWN, "Name of the store in the --backend database.", "default"),
+  serveText(
+    "backend-schema",
+    { ...OWN, guard: { ifEmpty: "refuse" } },
+    "PostgreSQL schema of the store's tables.",
+  ),
+  serveBoolean(
     "backend-paged",
+    OWN,
     "Let a SQLite store grow larger than memory, by loading its data on demand. Only one " +
       "process can then open the file.",
   ),
 ];
 
 /** The flags of a command that opens a serverless store. */
-export const STORE_FLAGS: readonly FlagSpec[] = [...LOCATION_FLAGS, LEVEL_FLAG];
+export const STORE_FLAGS: readonly ServeFlag[] = [...LOCATION_FLAGS, LEVEL_FLAG];
 
 /** The option `lockClockErrorMs`, for commands that wait for locks. */
-export const LOCK_CLOCK_FLAG: FlagSpec = durationFlag(
+export const LOCK_CLOCK_FLAG: ServeFlag = serveDuration(
   "backend-lock-clock-error",
+  OWN,
   "How wrong a wall clock may be, as the option lockClockErrorMs. A crashed holder's lock in " +
     "--backend is freed at once if its lease ended this long ago. If unset, no wall clock ends a lock.",
   "0s",
@@ -35,28 +50,22 @@ export const LOCK_CLOCK_FLAG: FlagSpec = durationFlag(
 );
 
 /** The flags of `kvorum serve` that apply only to an instance of a serverless store. */
-export const BACKEND_FLAGS: readonly FlagSpec[] = [
+export const BACKEND_FLAGS: readonly ServeFlag[] = [
   ...LOCATION_FLAGS,
-  textFlag(
+  serveText(
     "backend-listen-url",
+    { ...OWN, needs: listenerNeeds },
     "Direct PostgreSQL URL on which to listen for changes. Set it if --backend points to a " +
       "connection pooler, such as PgBouncer.",
   ),
-  textFlag("backend-pool-size", "Maximum number of PostgreSQL connections that run queries.", "4"),
+  serveText(
+    "backend-pool-size",
+    OWN,
+    "Maximum number of PostgreSQL connections that run queries.",
+    "4",
+  ),
   LOCK_CLOCK_FLAG,
 ];
-
-/** A shared database. */
-export interface BackendTarget {
-  readonly kind: "postgres" | "remote" | "file" | "sqlite" | "bucket";
-  /** The URL, which may hold a password, or the file's absolute path. */
-  readonly location: string;
-}
-
-/** The path beside a database's file through which a server spools its backups. */
-export function spoolOf({ location }: BackendTarget): string {
-  return `${location}-spool`;
-}
 
 /** A store in a shared database. */
 export interface BackendSettings extends BackendTarget {
@@ -67,18 +76,6 @@ export interface BackendSettings extends BackendTarget {
   readonly lockClockErrorMs?: number | undefined;
   readonly listenUrl?: string | undefined;
   readonly poolSize?: number | undefined;
-}
-
-/** Parses the value of `--backend`, or returns null if it names no supported database. */
-export function backendTarget(value: string): BackendTarget | null {
-  if (/^postgres(ql)?:\/\//.test(value)) return { kind: "postgres", location: value };
-  if (value.startsWith("s3://")) return { kind: "bucket", location: value };
-  if (/^https?:\/\//.test(value) && URL.canParse(value)) return { kind: "remote", location: value };
-  if (/^sqlite:(?!\/\/[^/]|:memory:$)./.test(value)) {
-    return { kind: "sqlite", location: pathAfterScheme(value) };
-  }
-  if (value.startsWith("file:///")) return { kind: "file", location: fileURLToPath(value) };
-  return /^file:(?!\/\/)./.test(value) ? { kind: "file", location: pathAfterScheme(value) } : null;
 }
 
 /**
@@ -159,4 +156,15 @@ function requirePostgres(flags: FlagValues, name: string): void {
   if (!flags.isGiven(name) || flags.get(name) === "") return;
   if (backendTarget(flags.get("backend"))?.kind === "postgres") return;
   throw new CommandError(`--${name} requires a postgres:// URL in --backend`);
+}
+
+function backendNeeds(value: string, flags: FlagValues): Needs {
+  const store = backendTarget(value);
+  const spools = (store?.kind === "file" || store?.kind === "sqlite") && flags.get("backup") !== "";
+  return { store, ...spools && readWrite(spoolOf(store)) };
+}
+
+function listenerNeeds(location: string, flags: FlagValues): Needs {
+  const isPostgres = backendTarget(flags.get("backend"))?.kind === "postgres";
+  return isPostgres ? { store: { kind: "postgres", location } } : {};
 }

@@ -1,7 +1,15 @@
 import { CommandError } from "../../base/command_error.ts";
 import type { Cipher } from "../../host/backups/age.ts";
 import { type BackupPlan, planOf } from "../../host/backups/plan.ts";
-import { durationFlag, type FlagSpec, type FlagValues, partsOf, textFlag } from "./flags.ts";
+import { type FlagSpec, type FlagValues, partsOf, textFlag } from "./flags.ts";
+import {
+  type Needs,
+  OWN,
+  readWrite,
+  serveDuration,
+  type ServeFlag,
+  serveText,
+} from "./serve_flag.ts";
 
 /** A flag that names the recipients of backups. It may be repeated, as in the `age` program. */
 export function recipientFlag(name: string): FlagSpec {
@@ -11,14 +19,15 @@ export function recipientFlag(name: string): FlagSpec {
 }
 
 /** The flags of a member's own backups. */
-export const BACKUP_FLAGS: readonly FlagSpec[] = [
-  textFlag(
+export const BACKUP_FLAGS: readonly ServeFlag[] = [
+  serveText(
     "backup",
+    { ...OWN, needs: destinationNeeds, guard: { ifEmpty: "refuse" } },
     "Directory or s3://BUCKET/PREFIX for automatic backups. The newest 48 are kept, and each " +
       "day's last for 30 days. Default: none",
   ),
-  durationFlag("backup-interval", "Time between backups.", "1h", { least: 1_000 }),
-  recipientFlag("backup-recipient"),
+  serveDuration("backup-interval", OWN, "Time between backups.", "1h", { least: 1_000 }),
+  { ...recipientFlag("backup-recipient"), ...OWN, guard: { ifEmpty: "refuse" } },
 ];
 
 /**
@@ -59,4 +68,10 @@ export async function parseRecipients(flags: FlagValues, name: string): Promise<
   }
   const { encryptionFor } = await import("../../host/backups/age.ts");
   return encryptionFor(recipients, `--${name}`);
+}
+
+function destinationNeeds(location: string): Needs {
+  return location.startsWith("s3://")
+    ? { store: { kind: "bucket", location } }
+    : readWrite(location);
 }

@@ -1,19 +1,26 @@
 import { SITE } from "../installation.ts";
 import { CommandError } from "../../base/command_error.ts";
-import { type FlagSpec, type FlagValues, partsOf, textFlag } from "./flags.ts";
+import { type FlagValues, partsOf } from "./flags.ts";
+import { ETCD, OWN, type ServeFlag, serveText } from "./serve_flag.ts";
 
 /** The flags for browser access and the dashboard. */
-export const BROWSER_FLAGS: readonly FlagSpec[] = [
-  textFlag(
+export const BROWSER_FLAGS: readonly ServeFlag[] = [
+  serveText(
     "cors",
+    ETCD,
     "Comma-separated browser origins to allow, such as https://shop.example, https://*.example or *. Default: same origin only",
   ),
-  textFlag(
+  serveText(
     "host-whitelist",
+    {
+      ...ETCD,
+      guard: { ifEmpty: "warn", effect: "this setting does not restrict the Host header" },
+    },
     "Comma-separated names to accept in the Host header of requests without TLS. Default: any",
   ),
-  textFlag(
+  serveText(
     "dashboard",
+    { ...OWN, needs: (value) => ({ read: [dashboardDirectory(value) ?? ""] }) },
     "Directory with the web dashboard to serve at /, or off to serve none. Default: the " +
       "built-in dashboard",
   ),

@@ -1,5 +1,4 @@
 import type { KvLimits } from "../../api/services/kv_service.ts";
-import { PROGRESS_INTERVAL_MS } from "../../api/services/watch_service.ts";
 import {
   REQUEST_BYTES_LIMIT,
   REQUEST_BYTES_MAX,
@@ -10,7 +9,15 @@ import {
 } from "../../base/limits.ts";
 import type { Http2Limits } from "../../net/http2/limits.ts";
 import { CommandError } from "../../base/command_error.ts";
-import { durationFlag, type FlagSpec, type FlagValues, numberFlag, textFlag } from "./flags.ts";
+import type { FlagValues } from "./flags.ts";
+import {
+  ETCD,
+  ETCD_URLS,
+  serveDuration,
+  type ServeFlag,
+  serveNumber,
+  serveText,
+} from "./serve_flag.ts";
 import { defaultHost, isWildcard, parseListenUrl, parseUrls } from "./listen_url.ts";
 import { LOGIN_FLAGS, type LoginSettings, parseLogins } from "./login_flags.ts";
 import { parseTrustedProxies, TRUSTED_PROXIES_FLAG } from "./trusted_proxies_flag.ts";
@@ -23,27 +30,31 @@ const DELAYS_HEARTBEATS = "larger requests would delay heartbeats and cause elec
 const PROGRESS_INTERVAL_MS_MIN = 100;
 
 /** The flags of an HTTP/2 connection. */
-export const HTTP2_FLAGS: readonly FlagSpec[] = [
-  numberFlag(
+export const HTTP2_FLAGS: readonly ServeFlag[] = [
+  serveNumber(
     "max-concurrent-streams",
+    ETCD,
     "Maximum concurrent streams per HTTP/2 connection; 0 is unlimited.",
     100_000,
     { zero: STREAMS_MAX },
   ),
-  durationFlag(
+  serveDuration(
     "grpc-keepalive-min-time",
+    ETCD,
     "Clients that ping more often than this are disconnected; 0 disables the check.",
     "5s",
   ),
   // Ref: grpc-go pings at most once a second, and not at all if the interval or timeout is zero.
-  durationFlag(
+  serveDuration(
     "grpc-keepalive-interval",
+    ETCD,
     "Idle time before the server pings a client; 0 disables pings.",
     "2h",
     { least: 1_000, zero: TIMER_MS_MAX },
   ),
-  durationFlag(
+  serveDuration(
     "grpc-keepalive-timeout",
+    ETCD,
     "Time to wait for the response to a ping; 0 disables the timeout.",
     "20s",
     { zero: TIMER_MS_MAX },
@@ -51,33 +62,44 @@ export const HTTP2_FLAGS: readonly FlagSpec[] = [
 ];
 
 /** The flags of the client ports. */
-export const CLIENT_PORT_FLAGS: readonly FlagSpec[] = [
-  textFlag(
+export const CLIENT_PORT_FLAGS: readonly ServeFlag[] = [
+  serveText(
     "listen-client-urls",
+    ETCD_URLS,
     "Comma-separated URLs to listen on for clients.",
     "http://localhost:2379",
   ),
-  textFlag(
+  serveText(
     "advertise-client-urls",
+    ETCD_URLS,
     "URLs at which clients reach this member. Default: --listen-client-urls, unless that " +
       "is a wildcard address",
   ),
-  textFlag(
+  serveText(
     "listen-client-http-urls",
+    ETCD_URLS,
     "Separate URLs to listen on for HTTP and WebSocket clients. If set, " +
       "--listen-client-urls serves only gRPC.",
   ),
-  textFlag(
+  serveText(
     "listen-metrics-urls",
+    ETCD_URLS,
     "Additional URLs that serve /metrics, /health, /livez, /readyz and /version.",
   ),
-  numberFlag("max-request-bytes", "Maximum size (bytes) of a write request.", REQUEST_BYTES_MAX, {
-    least: 1,
-    most: REQUEST_BYTES_LIMIT,
-    loweredBecause: DELAYS_HEARTBEATS,
-  }),
-  numberFlag(
+  serveNumber(
+    "max-request-bytes",
+    ETCD,
+    "Maximum size (bytes) of a write request.",
+    REQUEST_BYTES_MAX,
+    {
+      least: 1,
+      most: REQUEST_BYTES_LIMIT,
+      loweredBecause: DELAYS_HEARTBEATS,
+    },
+  ),
+  serveNumber(
     "max-txn-ops",
+    ETCD,
     "Maximum number of operations in a transaction.",
     TXN_OPERATIONS_MAX,
     {
@@ -86,14 +108,16 @@ export const CLIENT_PORT_FLAGS: readonly FlagSpec[] = [
       loweredBecause: DELAYS_HEARTBEATS,
     },
   ),
-  durationFlag(
+  serveDuration(
     "watch-progress-notify-interval",
+    ETCD,
     "Interval between progress notifications to idle watchers. 0 selects the default.",
     "10m",
-    { least: PROGRESS_INTERVAL_MS_MIN, zero: PROGRESS_INTERVAL_MS },
+    { least: PROGRESS_INTERVAL_MS_MIN, zero: 600_000 },
   ),
-  durationFlag(
+  serveDuration(
     "warning-unary-request-duration",
+    ETCD,
     "Log requests that take at least this long. 0 selects the default.",
     "300ms",
     { least: 1, zero: 300 },

@@ -3,21 +3,25 @@ import type { InitialMember } from "../../backend/member/membership/identity.ts"
 import { memberIdOf } from "../../backend/member/membership/member_id.ts";
 import type { ReadMode } from "../../core/raft/options.ts";
 import { CommandError } from "../../base/command_error.ts";
+import { type FlagValues, partsOf } from "./flags.ts";
 import {
-  booleanFlag,
-  type FlagSpec,
-  type FlagValues,
-  numberFlag,
-  partsOf,
-  textFlag,
-} from "./flags.ts";
+  ETCD,
+  ETCD_URLS,
+  OWN,
+  serveBoolean,
+  type ServeFlag,
+  serveNumber,
+  serveText,
+} from "./serve_flag.ts";
 import type { FlagNote } from "../../net/tls/settings.ts";
 import { defaultHost, isWildcard, parseListenUrl, parseUrls } from "./listen_url.ts";
 import {
   CLUSTER_ID_FLAG,
+  NAMES_PEERS,
   parseExpectedClusterId,
   parsePeerUrls,
   PEERS_FLAG,
+  peersIn,
 } from "./peers_flag.ts";
 
 /** Ref: etcd embed/config.go. */
@@ -26,41 +30,47 @@ const ELECTION_TIMEOUT_MS_MAX = 50_000;
 const READ_MODES = { "read-index": "readIndex", lease: "lease" } as const;
 
 /** The flags for membership and consensus. */
-export const CLUSTER_FLAGS: readonly FlagSpec[] = [
+export const CLUSTER_FLAGS: readonly ServeFlag[] = [
   PEERS_FLAG,
   CLUSTER_ID_FLAG,
-  textFlag(
+  serveText(
     "listen-peer-urls",
+    ETCD_URLS,
     "Comma-separated URLs to listen on for peers.",
     "http://localhost:2380",
   ),
-  textFlag(
+  serveText(
     "initial-advertise-peer-urls",
+    ETCD_URLS,
     "URLs at which the other members reach this one. If it listens on 0.0.0.0, the default " +
       "uses the machine's address instead of localhost.",
     "http://localhost:2380",
   ),
-  textFlag(
+  serveText(
     "initial-cluster",
+    { ...ETCD, needs: peersIn, guard: NAMES_PEERS },
     "Names and peer URLs of the initial members, as NAME=URL,NAME=URL. Default: this " +
       "member alone",
   ),
-  textFlag(
+  serveText(
     "initial-cluster-token",
+    ETCD,
     "Bootstrap token that distinguishes clusters with the same URLs.",
     "etcd-cluster",
   ),
-  textFlag(
+  serveText(
     "initial-cluster-state",
+    ETCD,
     "Whether this member bootstraps a cluster (new) or joins a running one (existing).",
     "new",
   ),
-  numberFlag("heartbeat-interval", "Time (ms) between a leader's heartbeats.", 100, {
+  serveNumber("heartbeat-interval", ETCD, "Time (ms) between a leader's heartbeats.", 100, {
     least: 1,
     most: ELECTION_TIMEOUT_MS_MAX / HEARTBEATS_PER_ELECTION_MIN,
   }),
-  numberFlag(
+  serveNumber(
     "election-timeout",
+    ETCD,
     "Time (ms) a follower waits for a heartbeat before starting an election.",
     1_000,
     {
@@ -68,15 +78,22 @@ export const CLUSTER_FLAGS: readonly FlagSpec[] = [
       most: ELECTION_TIMEOUT_MS_MAX,
     },
   ),
-  textFlag(
+  serveText(
     "read-mode",
+    OWN,
     "How the leader confirms a linearizable read: read-index (contacts a majority) or " +
       "lease (faster, but unsafe if clocks drift or pause). Must match on all members.",
     "read-index",
   ),
-  numberFlag("max-learners", "Maximum number of learners (non-voting members) in the cluster.", 1),
-  booleanFlag(
+  serveNumber(
+    "max-learners",
+    ETCD,
+    "Maximum number of learners (non-voting members) in the cluster.",
+    1,
+  ),
+  serveBoolean(
     "strict-reconfig-check",
+    ETCD,
     "Reject membership changes that would lose quorum.",
     true,
   ),

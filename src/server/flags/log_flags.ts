@@ -1,5 +1,6 @@
 import { CommandError } from "../../base/command_error.ts";
-import { booleanFlag, type FlagSpec, type FlagValues, partsOf, textFlag } from "./flags.ts";
+import { type FlagValues, partsOf } from "./flags.ts";
+import { ETCD, serveBoolean, type ServeFlag, serveText } from "./serve_flag.ts";
 
 /** The log levels, least severe first. */
 const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
@@ -8,10 +9,15 @@ const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = typeof LOG_LEVELS[number];
 
 /** The flags of the log. */
-export const LOG_FLAGS: readonly FlagSpec[] = [
-  textFlag("log-level", "Minimum log level: debug, info, warn or error.", "info"),
-  textFlag("log-outputs", "Comma-separated log targets: stderr, stdout or files.", "default"),
-  booleanFlag("debug", "Same as --log-level debug."),
+export const LOG_FLAGS: readonly ServeFlag[] = [
+  serveText("log-level", ETCD, "Minimum log level: debug, info, warn or error.", "info"),
+  serveText(
+    "log-outputs",
+    { ...ETCD, needs: (list) => ({ write: logFiles(list) }) },
+    "Comma-separated log targets: stderr, stdout or files.",
+    "default",
+  ),
+  serveBoolean("debug", ETCD, "Same as --log-level debug."),
 ];
 
 /** The other levels of zap, which is etcd's logger. */
@@ -41,10 +47,14 @@ export function parseLogOutputs(flags: FlagValues): string[] {
   return [...new Set(outputs.map(logTarget))];
 }
 
+function logFiles(list: string): string[] {
+  return partsOf(list).map(logTarget).filter((target) => !/^std(out|err)$/.test(target));
+}
+
 /**
  * Deno does not open the standard streams by path, and systemd's journal collects standard error.
  */
-export function logTarget(output: string): string {
+function logTarget(output: string): string {
   const path = output.replace(/^file:\/\/(localhost)?(?=\/)/, "");
   if (/^\/(dev\/stdout|(dev|proc\/self)\/fd\/1)$/.test(path)) return "stdout";
   const isStderr = /^(default|systemd\/journal|\/dev\/stderr|\/(dev|proc\/self)\/fd\/2)$/.test(

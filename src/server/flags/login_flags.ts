@@ -1,21 +1,24 @@
 import { TOKEN_SECONDS } from "../../api/auth/signed_tokens.ts";
 import { CommandError } from "../../base/command_error.ts";
-import { type FlagSpec, type FlagValues, numberFlag, textFlag } from "./flags.ts";
+import type { FlagValues } from "./flags.ts";
+import { ETCD, OWN, type ServeFlag, serveNumber, serveText } from "./serve_flag.ts";
 import { parseDurationMs } from "./values.ts";
 
 const METHODS = /^([HRPE]S(256|384|512)|EdDSA)$/;
 const OPTIONS = ["sign-method", "priv-key", "pub-key", "ttl"] as const;
 
 /** The flags for tokens and passwords. */
-export const LOGIN_FLAGS: readonly FlagSpec[] = [
-  textFlag(
+export const LOGIN_FLAGS: readonly ServeFlag[] = [
+  serveText(
     "auth-token",
+    { ...ETCD, needs: (value) => ({ read: keyFiles(value) }) },
     "Type of the tokens issued at login: simple, or JWT in the form " +
       "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m.",
     "simple",
   ),
-  numberFlag(
+  serveNumber(
     "auth-token-ttl",
+    ETCD,
     "Idle time (seconds) after which a login token of type simple expires.",
     TOKEN_SECONDS,
     {
@@ -23,7 +26,7 @@ export const LOGIN_FLAGS: readonly FlagSpec[] = [
       zero: TOKEN_SECONDS,
     },
   ),
-  numberFlag("min-password-length", "Minimum length (characters) of a new password.", 0),
+  serveNumber("min-password-length", OWN, "Minimum length (characters) of a new password.", 0),
 ];
 
 /** JSON Web Tokens, signed with the operator's key. */
@@ -83,4 +86,8 @@ export function parseLogins(flags: FlagValues): LoginSettings {
     throw new CommandError("The ttl in --auth-token must be a duration of at least 1s, such as 5m");
   }
   return { ...others, jwt: { method, privateKeyFile, publicKeyFile, seconds: ttlMs / 1_000 } };
+}
+
+function keyFiles(authToken: string): string[] {
+  return [...authToken.matchAll(/,(?:pub|priv)-key=([^,]+)/g)].map(([, path]) => path);
 }

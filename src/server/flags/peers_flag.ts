@@ -2,23 +2,37 @@ import { CommandError } from "../../base/command_error.ts";
 import type { ClusterId } from "../../base/ids.ts";
 import type { TlsSettings } from "../../net/tls/settings.ts";
 import { parseClusterId } from "../../host/membership/peers/ids.ts";
-import { type FlagSpec, type FlagValues, partsOf, textFlag } from "./flags.ts";
+import { type FlagValues, type Guard, partsOf } from "./flags.ts";
+import { type Needs, OWN, type ServeFlag, serveText } from "./serve_flag.ts";
 import { isHttps } from "./listen_url.ts";
 
+/** The guard of etcd's flags that tell a member its peers. */
+export const NAMES_PEERS: Guard = {
+  ifEmpty: "warn",
+  effect: "an empty member forms a cluster of its own, unless another setting names peers",
+};
+
 /** The flag with which members manage their own membership. */
-export const PEERS_FLAG: FlagSpec = textFlag(
+export const PEERS_FLAG: ServeFlag = serveText(
   "peers",
+  { ...OWN, needs: peersIn, guard: { ifEmpty: "pass" } },
   "Comma-separated peer URLs of all members; give every member the same list. The " +
     "members then form a cluster automatically, admit new members, and readmit a member " +
     "that has lost its data. Requires a peer secret or peer certificates.",
 );
 
 /** Pins a member to a cluster. Why not `--cluster-id`: scripts already use `ETCD_CLUSTER_ID`. */
-export const CLUSTER_ID_FLAG: FlagSpec = textFlag(
+export const CLUSTER_ID_FLAG: ServeFlag = serveText(
   "expected-cluster-id",
+  { ...OWN, guard: { ifEmpty: "pass" } },
   "Hexadecimal ID of the only cluster that this member may belong to, as kvorum status shows " +
     "it. The member then never forms a cluster. Set it after the first start. Requires --peers.",
 );
+
+/** The needs of a list of peers, each of which is a URL or NAME=URL. */
+export function peersIn(list: string): Needs {
+  return { peerUrls: partsOf(list).map((part) => part.replace(/^[^=]*=/, "")) };
+}
 
 /** Flags that conflict with `--peers`, because they form or join a cluster in another way. */
 const RIVAL_FLAGS = ["initial-cluster", "discovery-token", "join"];

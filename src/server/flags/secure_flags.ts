@@ -1,17 +1,44 @@
 import { CommandError } from "../../base/command_error.ts";
-import { booleanFlag, type FlagSpec, type FlagValues, partsOf, textFlag } from "./flags.ts";
+import { type FlagValues, type Guard, partsOf } from "./flags.ts";
+import {
+  type FlagFacts,
+  OWN,
+  readWrite,
+  serveBoolean,
+  type ServeFlag,
+  serveText,
+} from "./serve_flag.ts";
 import { defaultHost, unixPath } from "./listen_url.ts";
 import { dataDirectory } from "./storage_flags.ts";
 
+/** The guard of `--secure`, which `kvorum start` has too. */
+export const SECURE_GUARD: Guard = {
+  ifEmpty: "refuse",
+  unless: ["auth-root-password-file", "join"],
+  aliases: ["root-password", "root-password-file"],
+};
+
+const JOIN_FACTS: FlagFacts = {
+  ...OWN,
+  needs: (_, flags) => ({ reachesAnyHost: flags.isGiven("join") }),
+  guard: { ifEmpty: "refuse" },
+};
+
 /** The flags that set up TLS and authentication automatically. */
-export const SECURE_FLAGS: readonly FlagSpec[] = [
-  booleanFlag(
+export const SECURE_FLAGS: readonly ServeFlag[] = [
+  serveBoolean(
     "secure",
+    { ...OWN, guard: SECURE_GUARD },
     "Generate a CA, certificates and a root password; enable TLS and authentication.",
   ),
-  textFlag("join", "Join a --secure cluster with the invitation that `kvorum invite` prints."),
-  textFlag(
+  serveText(
+    "join",
+    JOIN_FACTS,
+    "Join a --secure cluster with the invitation that `kvorum invite` prints.",
+  ),
+  serveText(
     "secure-dir",
+    { ...OWN, needs: (path) => readWrite(path) },
     "Directory of the generated certificates and keys. Default: DATA-DIR/secure",
   ),
 ];

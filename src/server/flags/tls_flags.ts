@@ -5,74 +5,122 @@ import type {
   TlsVersions,
 } from "../../net/tls/settings.ts";
 import { CommandError } from "../../base/command_error.ts";
+import { type FlagValues, type Guard, partsOf } from "./flags.ts";
 import {
-  booleanFlag,
-  type FlagSpec,
-  type FlagValues,
-  numberFlag,
-  partsOf,
-  textFlag,
-} from "./flags.ts";
+  ETCD,
+  ETCD_FILE,
+  type FlagFacts,
+  serveBoolean,
+  type ServeFlag,
+  serveNumber,
+  serveText,
+} from "./serve_flag.ts";
 import { isHttps } from "./listen_url.ts";
 
+const REQUIRES_CERTIFICATE: Guard = {
+  ifEmpty: "warn",
+  effect: "this setting does not make the other side present a certificate",
+};
+const ALLOWED_NAMES: FlagFacts = {
+  ...ETCD,
+  guard: { ifEmpty: "warn", effect: "this setting does not restrict the names in certificates" },
+};
+const REVOCATIONS: FlagFacts = {
+  ...ETCD_FILE,
+  guard: { ifEmpty: "warn", effect: "revoked certificates are accepted" },
+};
+
 /** The TLS flags, for clients and for peers. */
-export const TLS_FLAGS: readonly FlagSpec[] = [
-  textFlag(
+export const TLS_FLAGS: readonly ServeFlag[] = [
+  serveText(
     "cert-file",
+    ETCD_FILE,
     "Server certificate (PEM) for https client URLs. Reloaded when it changes.",
   ),
-  textFlag("key-file", "Private key (PEM) of --cert-file."),
-  textFlag(
+  serveText("key-file", ETCD_FILE, "Private key (PEM) of --cert-file."),
+  serveText(
     "trusted-ca-file",
+    { ...ETCD_FILE, guard: REQUIRES_CERTIFICATE },
     "CA bundle that verifies client certificates. If set, every client must present one.",
   ),
-  booleanFlag("client-cert-auth", "Require client certificates; the common name is the user name."),
-  textFlag(
+  serveBoolean(
+    "client-cert-auth",
+    { ...ETCD, guard: REQUIRES_CERTIFICATE },
+    "Require client certificates; the common name is the user name.",
+  ),
+  serveText(
     "client-cert-allowed-cn",
+    { ...ALLOWED_NAMES, origin: "kvorum" },
     "Accept only client certificates with one of these common names.",
   ),
-  textFlag(
+  serveText(
     "client-cert-allowed-hostname",
+    ALLOWED_NAMES,
     "Accept only client certificates that are valid for one of these hosts.",
   ),
-  textFlag("client-crl-file", "Certificate revocation lists (PEM or DER) for clients."),
-  booleanFlag("auto-tls", "Generate a self-signed server certificate if --cert-file is not set."),
-  textFlag("peer-cert-file", "Certificate (PEM) for https peer URLs. Reloaded when it changes."),
-  textFlag("peer-key-file", "Private key (PEM) of --peer-cert-file."),
-  textFlag(
+  serveText(
+    "client-crl-file",
+    REVOCATIONS,
+    "Certificate revocation lists (PEM or DER) for clients.",
+  ),
+  serveBoolean(
+    "auto-tls",
+    ETCD,
+    "Generate a self-signed server certificate if --cert-file is not set.",
+  ),
+  serveText(
+    "peer-cert-file",
+    ETCD_FILE,
+    "Certificate (PEM) for https peer URLs. Reloaded when it changes.",
+  ),
+  serveText("peer-key-file", ETCD_FILE, "Private key (PEM) of --peer-cert-file."),
+  serveText(
     "peer-trusted-ca-file",
+    { ...ETCD_FILE, guard: REQUIRES_CERTIFICATE },
     "CA bundle that verifies peer certificates. If set, every peer must present one.",
   ),
-  booleanFlag("peer-client-cert-auth", "Require certificates from connecting peers."),
-  textFlag(
+  serveBoolean(
+    "peer-client-cert-auth",
+    { ...ETCD, guard: REQUIRES_CERTIFICATE },
+    "Require certificates from connecting peers.",
+  ),
+  serveText(
     "peer-client-cert-file",
+    ETCD_FILE,
     "Certificate to present when connecting to peers. Default: --peer-cert-file",
   ),
-  textFlag("peer-client-key-file", "Private key (PEM) of --peer-client-cert-file."),
-  textFlag("peer-cert-allowed-cn", "Accept only peer certificates with one of these common names."),
-  textFlag(
+  serveText("peer-client-key-file", ETCD_FILE, "Private key (PEM) of --peer-client-cert-file."),
+  serveText(
+    "peer-cert-allowed-cn",
+    ALLOWED_NAMES,
+    "Accept only peer certificates with one of these common names.",
+  ),
+  serveText(
     "peer-cert-allowed-hostname",
+    ALLOWED_NAMES,
     "Accept only peer certificates that are valid for one of these hosts.",
   ),
-  booleanFlag(
+  serveBoolean(
     "peer-skip-client-san-verification",
+    ETCD,
     "Do not compare a connecting peer's certificate with its source address.",
   ),
-  textFlag("peer-crl-file", "Certificate revocation lists (PEM or DER) for peers."),
-  booleanFlag(
+  serveText("peer-crl-file", REVOCATIONS, "Certificate revocation lists (PEM or DER) for peers."),
+  serveBoolean(
     "peer-auto-tls",
+    ETCD,
     "Generate a self-signed peer certificate, which encrypts traffic but does not " +
       "authenticate peers.",
   ),
-  numberFlag("self-signed-cert-validity", "Validity (years) of generated certificates.", 1, {
+  serveNumber("self-signed-cert-validity", ETCD, "Validity (years) of generated certificates.", 1, {
     least: 1,
     zero: 1,
     // A certificate's expiry has a four-digit year.
     most: 1_000,
   }),
-  textFlag("tls-min-version", "Minimum TLS version: TLS1.2 (default) or TLS1.3."),
-  textFlag("tls-max-version", "Maximum TLS version: TLS1.2 or TLS1.3 (default)."),
-  textFlag("cipher-suites", "Comma-separated TLS 1.2 cipher suites to allow. Default: all"),
+  serveText("tls-min-version", ETCD, "Minimum TLS version: TLS1.2 (default) or TLS1.3."),
+  serveText("tls-max-version", ETCD, "Maximum TLS version: TLS1.2 or TLS1.3 (default)."),
+  serveText("cipher-suites", ETCD, "Comma-separated TLS 1.2 cipher suites to allow. Default: all"),
 ];
 
 /** The TLS 1.2 suites that the runtime offers. */

@@ -1,12 +1,14 @@
 import { CommandError, reasonOf } from "../../base/command_error.ts";
 import { TrustedProxies } from "../../net/sockets/trusted_proxies.ts";
-import { type FlagSpec, type FlagValues, textFlag } from "./flags.ts";
+import type { FlagValues } from "./flags.ts";
+import { OWN, type ServeFlag, serveText } from "./serve_flag.ts";
 
 const NAME = "trusted-proxies";
 
 /** The flag that makes a server look behind its reverse proxies. */
-export const TRUSTED_PROXIES_FLAG: FlagSpec = textFlag(
+export const TRUSTED_PROXIES_FLAG: ServeFlag = serveText(
   NAME,
+  OWN,
   "Comma-separated IP addresses or networks of reverse proxies. The login throttle and the logs " +
     "take the address of their clients from X-Forwarded-For. Default: none",
 );

@@ -36,12 +36,15 @@ const ADDRESS = "127.0.0.1:23790";
 
 /** The flags of `kvorum replica`; flags/proxy_flags.ts has the rest of `etcd grpc-proxy start`. */
 export const REPLICA_FLAGS: readonly FlagSpec[] = [
-  textFlag(
-    "endpoints",
-    "Comma-separated URLs of cluster members or other read replicas. Without it, " +
-      "KVORUM_ENDPOINTS applies, together with KVORUM_CACERT, KVORUM_CERT and KVORUM_KEY.",
-    "http://127.0.0.1:2379",
-  ),
+  {
+    ...textFlag(
+      "endpoints",
+      "Comma-separated URLs of cluster members or other read replicas. Without it, " +
+        "KVORUM_ENDPOINTS applies, together with KVORUM_CACERT, KVORUM_CERT and KVORUM_KEY.",
+      "http://127.0.0.1:2379",
+    ),
+    guard: { ifEmpty: "pass", aliases: ["endpoint"] },
+  },
   durationFlag(
     "endpoints-auto-sync-interval",
     "Interval at which the members' client URLs are added to --endpoints. 0 disables it.",
@@ -143,10 +146,7 @@ export async function parseReadReplicaFlags(
     http2: parseHttp2(flags),
     trustedProxies: parseTrustedProxies(flags),
     logLevel: parseLogLevel(flags),
-    notes: [
-      ...notes,
-      ...noteEmptyGuards(emptySettings(flags).filter(({ name }) => name !== "data-dir")),
-    ],
+    notes: [...notes, ...noteEmptyGuards(emptySettings(REPLICA_FLAGS, flags))],
   };
 }
 
@@ -169,11 +169,9 @@ function readFlags(
     return value === undefined ? [] : [`--${name}=${value}`];
   });
   const flags = parseFlags(specs, [...inherited, ...args]);
-  // A replica's data directory holds only a copy.
-  const guarded = REPLICA_FLAGS.filter(({ name }) => name !== "data-dir");
   refuseIgnoredVariables(
-    guarded,
-    (name) => flags.isGiven(name),
+    REPLICA_FLAGS,
+    ({ name }) => flags.isGiven(name),
     (name) => isSet(name, environment(name)),
   );
   return flags;

@@ -13,7 +13,7 @@ export interface SandboxedMember extends ProcessCommand {
 /**
  * The process that runs `kvorum serve` in the sandbox of the Deno at `denoPath`.
  *
- * @throws {CommandError} for an unusable configuration file
+ * @throws {CommandError} for flags that cannot be parsed
  */
 export async function sandboxedMember(
   denoPath: string,

@@ -15,7 +15,8 @@ import { SharedLog, type SharedLogOptions } from "../../backend/serverless/share
 import { VERSION } from "../../version.ts";
 import { serverBackups } from "./backups/server_backups.ts";
 import { asCommandError, openBackendDatabase } from "./data/backend_database.ts";
-import { type BackendSettings, spoolOf } from "../flags/backend_flags.ts";
+import type { BackendSettings } from "../flags/backend_flags.ts";
+import { spoolOf } from "../flags/backend_target.ts";
 import { reasonOf } from "../../base/command_error.ts";
 import { hostsOf } from "../flags/listen_url.ts";
 import type { ServeOptions } from "../flags/serve_flags.ts";

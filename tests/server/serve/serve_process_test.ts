@@ -1,5 +1,12 @@
-import { assertArrayIncludes, assertEquals, assertStringIncludes } from "@std/assert";
+import {
+  assertArrayIncludes,
+  assertEquals,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
 import { resolve } from "node:path";
+import { CommandError } from "../../../src/base/command_error.ts";
+import { SERVE_FLAGS } from "../../../src/server/flags/serve_flags.ts";
 import { serveProcess } from "../../../src/server/serve/serve_process.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 
@@ -69,4 +76,29 @@ Deno.test("serveProcess() grants the destination of backups only if a setting na
   ];
   assertEquals(reachesBucket(await grants(["--backup=s3://b/p"], keys)), [true, true]);
   assertEquals(reachesBucket(await grants([], keys)), [false, false]);
+});
+
+/** The paths that a member may read and write, with its dashboard off. */
+async function pathsOf(flags: string[], variables = {}) {
+  const { args } = await serveProcess(["--dashboard=off", ...flags], variables);
+  const granted = (kind: string) =>
+    args.find((arg) => arg.startsWith(`--allow-${kind}=`))!.split("=")[1].split(",");
+  return { read: granted("read"), write: granted("write") };
+}
+
+Deno.test("serveProcess() lets a member only read the file that a flag names", async () => {
+  const files = SERVE_FLAGS.filter(({ name }) => /-file$|-(cert|key|cacert)$/.test(name));
+  for (const { name } of files.filter(({ name }) => name !== "config-file")) {
+    const expected = { read: ["default.kvorum", "/etc/a"], write: ["default.kvorum"] };
+    assertEquals(await pathsOf([`--${name}=/etc/a`]), expected, name);
+  }
+});
+
+Deno.test("serveProcess() grants the paths that the member's own parser finds", async () => {
+  const only = (path: string) => ({ read: [path], write: [path] });
+  assertEquals(await pathsOf(["--name="]), only(".kvorum"));
+  assertEquals(await pathsOf(["--cors", "--data-dir=/etc"]), only("default.kvorum"));
+  assertEquals(await pathsOf([], { ETCD_UNKNOWN_FILE: "/etc/a" }), only("default.kvorum"));
+  assertEquals(await pathsOf(["--client-key-file=/etc/a"]), only("default.kvorum"));
+  await assertRejects(() => pathsOf(["--data-dri=a"]), CommandError, "did you mean --data-dir?");
 });

@@ -14,7 +14,7 @@ export const CREDENTIAL_FLAGS: readonly FlagSpec[] = [
     "password",
     "Password of --user. Prefer KVORUM_PASSWORD: other users can see flags in the process list.",
   ),
-];
+].map((spec) => ({ ...spec, mayBeEmpty: true }));
 
 /**
  * The credentials that the flags give. A missing password is piped in or typed.
