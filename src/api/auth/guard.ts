@@ -9,7 +9,7 @@ import { rpcError } from "../errors.ts";
 import { type Backend, NO_LEASES } from "../../backend/backend.ts";
 import { ScopedGuard } from "./scoped_guard.ts";
 import { withSignIns } from "./sign_in_guard.ts";
-import type { ScopedSpace } from "./space/scoped_space.ts";
+import type { ScopedSpace } from "../quota/scoped_space.ts";
 
 type Method = (request: object, context: CallContext, encoded?: Uint8Array) => Promise<object>;
 type BidiMethod = ServedAs<"bidiStream">["serve"];

@@ -16,7 +16,7 @@ import type { Backend } from "../../backend/backend.ts";
 import type { OpenDatabase } from "./database_access.ts";
 import { DatabaseQuotas, DatabaseSizes } from "./database_sizes.ts";
 import { OUTCOME_UNKNOWN } from "./responses.ts";
-import { reclaimSpaceOrThrow } from "../services/quota.ts";
+import { reclaimSpaceOrThrow } from "../quota/quota.ts";
 
 /**
  * How long a write waits for a leader. Failing earlier makes the client resend it, and KV Connect

@@ -1,4 +1,4 @@
-import { refusedWriteCount } from "../auth/space/refusal_reports.ts";
+import { refusedWriteCount } from "../quota/refusal_reports.ts";
 import { formatId, NO_MEMBER } from "../../base/ids.ts";
 import { LEVEL } from "../../base/level.ts";
 import { VERSION } from "../../version.ts";

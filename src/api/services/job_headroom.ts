@@ -12,7 +12,7 @@ import { reportsCondition } from "../../proto/conditions.ts";
 import { Login } from "../../proto/login.ts";
 import { type AlarmResponse, AlarmType } from "../../proto/maintenance.ts";
 import { rpcError } from "../errors.ts";
-import { reclaimSpaceOrThrow } from "./quota.ts";
+import { reclaimSpaceOrThrow } from "../quota/quota.ts";
 
 /** Holds the copy that a claim makes of the largest job, at the default `--max-request-bytes`. */
 const HEADROOM_BYTES_MIN = 2_097_152;

@@ -1,4 +1,4 @@
-import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
+import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 
 /** A bearer's write exceeds its allowance, or would use the store's reserve. */
 export class SpaceRefusal extends RpcError {

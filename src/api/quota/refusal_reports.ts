@@ -1,4 +1,4 @@
-import type { Backend } from "../../../backend/backend.ts";
+import type { Backend } from "../../backend/backend.ts";
 
 /** The least time between two lines in the log. */
 const LOG_INTERVAL_MS = 10_000;

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { waitForCompaction } from "../../../src/api/services/quota.ts";
+import { waitForCompaction } from "../../../src/api/quota/quota.ts";
 import { compactCommand } from "../../../src/core/state_machine/own_commands.ts";
 import { CommandKind } from "../../../src/proto/command.ts";
 import { MemberError } from "../../../src/backend/errors.ts";

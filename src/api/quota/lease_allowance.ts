@@ -1,6 +1,6 @@
-import type { Backend } from "../../../backend/backend.ts";
-import { LEASE_BYTES } from "../../../base/limits.ts";
-import { ownerOfLease } from "../../../core/state_machine/auth/scoped_logins.ts";
+import type { Backend } from "../../backend/backend.ts";
+import { LEASE_BYTES } from "../../base/limits.ts";
+import { ownerOfLease } from "../../core/state_machine/auth/scoped_logins.ts";
 import { SpaceRefusal } from "./refusal.ts";
 
 /** How long the counts are trusted. They miss ended leases, and grants through other servers. */

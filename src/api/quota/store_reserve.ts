@@ -1,5 +1,5 @@
-import type { Backend } from "../../../backend/backend.ts";
-import { freeHistory } from "../../services/quota.ts";
+import type { Backend } from "../../backend/backend.ts";
+import { freeHistory } from "./quota.ts";
 import { RENEWED_SHARE, Reserve } from "./reserve.ts";
 import { SpaceRefusal } from "./refusal.ts";
 import type { WriteCost } from "./write_cost.ts";

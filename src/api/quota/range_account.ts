@@ -1,8 +1,8 @@
-import { type Backend, NO_LEASES } from "../../../backend/backend.ts";
-import type { KeyInterval } from "../../../core/mvcc/key_interval.ts";
-import type { PutRequest, TxnRequest } from "../../../proto/kv.ts";
-import { measureInterval } from "../../services/interval_size.ts";
-import { KEY_OVERHEAD_BYTES, txnCost } from "../../services/quota.ts";
+import { type Backend, NO_LEASES } from "../../backend/backend.ts";
+import type { KeyInterval } from "../../core/mvcc/key_interval.ts";
+import type { PutRequest, TxnRequest } from "../../proto/kv.ts";
+import { measureInterval } from "../services/interval_size.ts";
+import { KEY_OVERHEAD_BYTES, txnCost } from "./quota.ts";
 import { SpaceRefusal } from "./refusal.ts";
 import { growthOf, netCostOf } from "./write_cost.ts";
 

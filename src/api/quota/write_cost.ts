@@ -1,13 +1,13 @@
 /** Estimates what a bearer's write adds to the store. */
-import { latin1 } from "../../../base/bytes.ts";
-import { LEASE_BYTES } from "../../../base/limits.ts";
-import { ATTACHMENT_BYTES } from "../../../core/lease/lease_table.ts";
-import type { StoreView } from "../../../core/mvcc/store_view.ts";
-import { isNext, NEXT_JOBS_MAX, type NextRequest } from "../../../proto/jobs.ts";
-import { type ExtendedOp, operationsOf, outlineOfTxn, txnOfCall } from "../../../proto/keys.ts";
-import type { PutRequest, RequestOp, TxnRequest } from "../../../proto/kv.ts";
-import type { Rpc } from "../../../proto/rpc.ts";
-import { CLAIM_BYTES, KEY_OVERHEAD_BYTES, putCost, txnCost } from "../../services/quota.ts";
+import { latin1 } from "../../base/bytes.ts";
+import { LEASE_BYTES } from "../../base/limits.ts";
+import { ATTACHMENT_BYTES } from "../../core/lease/lease_table.ts";
+import type { StoreView } from "../../core/mvcc/store_view.ts";
+import { isNext, NEXT_JOBS_MAX, type NextRequest } from "../../proto/jobs.ts";
+import { type ExtendedOp, operationsOf, outlineOfTxn, txnOfCall } from "../../proto/keys.ts";
+import type { PutRequest, RequestOp, TxnRequest } from "../../proto/kv.ts";
+import type { Rpc } from "../../proto/rpc.ts";
+import { CLAIM_BYTES, KEY_OVERHEAD_BYTES, putCost, txnCost } from "./quota.ts";
 
 /** The estimated cost of one call. */
 export interface WriteCost {

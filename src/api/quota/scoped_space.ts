@@ -3,13 +3,13 @@
  * range that it grows, and must leave the store's reserve free. Like the quota, both are checked
  * before the write is proposed. Nothing here is replicated, and nothing raises an alarm.
  */
-import type { Backend } from "../../../backend/backend.ts";
-import { compareBytes, latin1 } from "../../../base/bytes.ts";
-import type { KeyInterval } from "../../../core/mvcc/key_interval.ts";
-import type { ScopedRights } from "../../../core/state_machine/auth/scoped_logins.ts";
-import { mapOperations, operationsOf } from "../../../proto/keys.ts";
-import type { TxnRequest } from "../../../proto/kv.ts";
-import type { Rpc } from "../../../proto/rpc.ts";
+import type { Backend } from "../../backend/backend.ts";
+import { compareBytes, latin1 } from "../../base/bytes.ts";
+import type { KeyInterval } from "../../core/mvcc/key_interval.ts";
+import type { ScopedRights } from "../../core/state_machine/auth/scoped_logins.ts";
+import { mapOperations, operationsOf } from "../../proto/keys.ts";
+import type { TxnRequest } from "../../proto/kv.ts";
+import type { Rpc } from "../../proto/rpc.ts";
 import { LeaseAllowance } from "./lease_allowance.ts";
 import { RangeAccount, type RangeWrite } from "./range_account.ts";
 import { SpaceRefusal } from "./refusal.ts";
