@@ -21,9 +21,19 @@ interface Reply {
   readonly body: string;
 }
 
+/** The text of an error for malformed JSON, which each server words in its own way. */
+const PARSE_ERROR = new RegExp(
+  '"(error|message)":"(?:proto: |kvorum: (?:invalid|expected a|the) JSON|json: |illegal base64|' +
+    String.raw`invalid (?:character|target)|unexpected (?:EOF|end))(?:[^"\\]|\\.)*"`,
+  "g",
+);
+
 function normalised(body: string): string {
   return body
     .replaceAll(/"(cluster_id|member_id|ID|leader)":"\d+"/g, '"$1":"1"')
+    .replaceAll(PARSE_ERROR, '"$1":"malformed"')
+    // etcd has this field since 3.8.
+    .replaceAll(/,"leader_id":"\d+"/g, "")
     .replaceAll(/"raft_term":"\d+"/g, '"raft_term":"1"')
     .replaceAll(/"http:\/\/127\.0\.0\.1:\d+"/g, '"http://address"');
 }
