@@ -27,7 +27,8 @@ export class EventMetrics {
     this.#snapshotsInstalled,
     this.#slowLeaders,
   ];
-  readonly #peers = new Set<MemberId>();
+  /** As in etcd, a lost peer keeps its series, so that an alert can compare it with 0. */
+  readonly #peers = new Map<MemberId, 0 | 1>();
   #leader: MemberId = NO_MEMBER;
 
   constructor() {
@@ -39,15 +40,17 @@ export class EventMetrics {
     const Local = formatId(self);
     const peers = gauges(
       "etcd_network_active_peers",
-      "1 for each connected peer.",
-      () => Array.from(this.#peers, (peer) => [{ Local, Remote: formatId(peer) }, 1]),
+      "For each peer that has been connected, 1 if it still is, otherwise 0.",
+      () =>
+        [...this.#peers].filter(([peer, active]) => active === 1 || members.get(peer) !== undefined)
+          .map(([peer, active]) => [{ Local, Remote: formatId(peer) }, active]),
     );
     const voters = gauges(
       "kvorum_voter_connected",
       "For each other voter, 1 if it is connected to this member, otherwise 0.",
       () =>
         members.list().filter(({ id, isLearner }) => id !== self && !isLearner)
-          .map(({ id, name }) => [{ voter: name || formatId(id) }, Number(this.#peers.has(id))]),
+          .map(({ id, name }) => [{ voter: name || formatId(id) }, this.#peers.get(id) ?? 0]),
     );
     return [...this.#counters, peers, voters];
   }
@@ -62,10 +65,10 @@ export class EventMetrics {
         }
         return;
       case "peerConnected":
-        this.#peers.add(event.peer);
+        this.#peers.set(event.peer, 1);
         return;
       case "peerDisconnected":
-        this.#peers.delete(event.peer);
+        this.#peers.set(event.peer, 0);
         return;
       case "slowLeader":
         this.#slowLeaders.cell().value++;
