@@ -20,6 +20,7 @@ const GATES: Readonly<Record<string, string>> = {
   FastLeaseKeepAlive: NOT_APPLICABLE,
   LeaseCheckpoint: NOT_APPLICABLE,
   LeaseCheckpointPersist: NOT_APPLICABLE,
+  NonBlockingDefrag: "Defragmentation never blocks requests.",
   PriorityRequest: NOT_APPLICABLE,
   SetMemberLocalAddr: "The system chooses the source address of peer connections.",
   StopGRPCServiceOnDefrag: "Requests are served during defragmentation.",

@@ -82,7 +82,7 @@ Deno.test("parseServeOptions() accepts etcd's experimental flags", async () => {
     "--experimental-corrupt-check-time=1m",
     "--experimental-initial-corrupt-check",
     "--feature-gates",
-    "LeaseCheckpoint=true",
+    "LeaseCheckpoint=true,NonBlockingDefrag=false",
     "--experimental-compact-hash-check-enabled",
     "--experimental-compact-hash-check-time=2s",
     "--experimental-max-learners",
