@@ -30,6 +30,7 @@ const header = create(ResponseHeader, {
   memberId: 0x8e9e05c52164694dn,
   revision: 1_234_567,
   raftTerm: 7,
+  leaderId: 0x8e9e05c52164694dn,
 });
 const kv = create(KeyValue, {
   key,

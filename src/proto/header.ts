@@ -14,12 +14,15 @@ export interface ResponseHeader {
   /** The store's revision when the request was served. */
   revision: number;
   raftTerm: number;
+  /** The leader as far as that member knows, or zero. It is a hint, and may be outdated. */
+  leaderId: MemberId;
 }
 export const ResponseHeader: MessageSchema<ResponseHeader> = new MessageSchema<ResponseHeader>({
   clusterId: uint64Id(1),
   memberId: uint64Id(2),
   revision: int64(3),
   raftTerm: uint64(4),
+  leaderId: uint64Id(5),
 }, { zero: zeroHeader, merge: mergeHeader, write: writeHeaderFields });
 
 /** The field that holds the header, the same in every response. */
@@ -28,7 +31,7 @@ export const HEADER: OptionalSpec<ResponseHeader> = message(1, () => ResponseHea
 // Specialized codecs: see `fast_codecs.ts`.
 
 function zeroHeader(): ResponseHeader {
-  return { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
+  return { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0, leaderId: 0n };
 }
 
 function mergeHeader(header: ResponseHeader, reader: WireReader): void {
@@ -38,31 +41,37 @@ function mergeHeader(header: ResponseHeader, reader: WireReader): void {
     else if (tag === 0x10) header.memberId = reader.uint64Id();
     else if (tag === 0x18) header.revision = reader.int64();
     else if (tag === 0x20) header.raftTerm = reader.uint64();
+    else if (tag === 0x28) header.leaderId = reader.uint64Id();
     else mergeField(ResponseHeader, header, tag, reader);
   }
 }
 
-/** The last header's IDs and their encoding: a member sends the same IDs in every response. */
-let lastClusterId = 0n;
-let lastMemberId = 0n;
-let lastIds = EMPTY_BYTES;
-
-function encodedIds(clusterId: bigint, memberId: bigint): Uint8Array {
-  if (clusterId !== lastClusterId || memberId !== lastMemberId) {
-    const ids = new ByteWriter();
-    writeId(0x08, clusterId, ids);
-    writeId(0x10, memberId, ids);
-    [lastClusterId, lastMemberId, lastIds] = [clusterId, memberId, ids.copy()];
-  }
-  return lastIds;
+/** Returns a writer of one ID field. It keeps the last encoding, which most responses repeat. */
+function repeatedIdWriter(tag: number): (id: bigint, writer: ByteWriter) => void {
+  let lastId = 0n;
+  let lastBytes = EMPTY_BYTES;
+  return (id, writer) => {
+    // The headers inside a transaction have no IDs, and must not displace the kept one.
+    if (id === 0n) return;
+    if (id !== lastId) {
+      const field = new ByteWriter();
+      writeId(tag, id, field);
+      [lastId, lastBytes] = [id, field.copy()];
+    }
+    writer.raw(lastBytes);
+  };
 }
 
+const writeClusterId = repeatedIdWriter(0x08);
+const writeMemberId = repeatedIdWriter(0x10);
+const writeLeaderId = repeatedIdWriter(0x28);
+
 function writeHeaderFields(header: ResponseHeader, writer: ByteWriter): void {
-  const { clusterId, memberId } = header;
-  // The headers inside a transaction have no ids, and must not displace the cached ones.
-  if (clusterId !== 0n || memberId !== 0n) writer.raw(encodedIds(clusterId, memberId));
+  writeClusterId(header.clusterId, writer);
+  writeMemberId(header.memberId, writer);
   writeNumber(0x18, header.revision, writer);
   writeNumber(0x20, header.raftTerm, writer);
+  writeLeaderId(header.leaderId, writer);
 }
 
 /** Appends the field that holds the header, if there is one. */

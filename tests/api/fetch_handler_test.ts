@@ -22,7 +22,8 @@ function setUp(options: Partial<FetchHandlerOptions> = {}, clock = PLATFORM_CLOC
 
 Deno.test("createFetchHandler() puts and ranges", async () => {
   const { post } = setUp();
-  const header = '"cluster_id":"291","member_id":"2748","revision":"2","raft_term":"2"';
+  const header =
+    '"cluster_id":"291","member_id":"2748","revision":"2","raft_term":"2","leader_id":"2748"';
   const put = await post("/v3/kv/put", PUT);
   assertEquals(await put.text(), `{"header":{${header}}}`);
   assertEquals(put.headers.get("content-type"), "application/json");

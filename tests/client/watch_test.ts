@@ -13,7 +13,7 @@ const UNAVAILABLE = 14;
 
 /** Sends a response on the connection's newest stream. */
 function respond(server: RawConnection, revision: number, response: Partial<WatchResponse>): void {
-  const header = { clusterId: 1n, memberId: 1n, revision, raftTerm: 1 };
+  const header = { clusterId: 1n, memberId: 1n, revision, raftTerm: 1, leaderId: 1n };
   const writer = new ByteWriter();
   encode(WatchResponse, create(WatchResponse, { header, ...response }), writer);
   const { id } = server.received[server.received.length - 1];

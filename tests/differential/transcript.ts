@@ -58,6 +58,8 @@ function textOf(value: unknown, base: number): string {
       return member.map((each) => textOf(each, base)).sort();
     }
     if (typeof member !== "string") return member;
+    // etcd has this field since 3.8.
+    if (name === "leader_id") return undefined;
     if (IDENTITY.has(name)) return "-";
     if (REVISIONS.has(name) && /^-?\d+$/.test(member)) return `R+${Number(member) - base}`;
     if (name === "TTL" && isFresh(Number(member), Number(this.grantedTTL))) return "fresh";

@@ -80,7 +80,7 @@ Deno.test("decode() rejects an inner message that extends past the outer one", (
 Deno.test("decode() keeps the last of repeated scalars and merges repeated messages", () => {
   assertEquals(decode(PutRequest, hex("0a0161 0a0162")).key, hex("62"));
   const response = decode(PutResponse, hex("0a020801 0a0410021803"));
-  const header = { clusterId: 1n, memberId: 2n, revision: 3, raftTerm: 0 };
+  const header = { clusterId: 1n, memberId: 2n, revision: 3, raftTerm: 0, leaderId: 0n };
   assertEquals(response.header, header);
 });
 

@@ -24,6 +24,7 @@ Deno.test("toJson() writes what etcd's gateway writes", () => {
     memberId: 10276657743932975437n,
     revision: 2,
     raftTerm: 2,
+    leaderId: 0n,
   });
   assertEquals(
     toJson(PutResponse, create(PutResponse, { header })),

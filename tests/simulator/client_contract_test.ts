@@ -147,7 +147,7 @@ Deno.test("WatchProgress detects a watch that resumes at the wrong revision", ()
   const progress = new WatchProgress();
   const request = create(WatchCreateRequest, {});
   const receive = (revision: number, response: Partial<WatchResponse> = {}) => {
-    const header = { clusterId: 1n, memberId: 1n, revision, raftTerm: 1 };
+    const header = { clusterId: 1n, memberId: 1n, revision, raftTerm: 1, leaderId: 1n };
     progress.received(request, create(WatchResponse, { header, ...response }));
   };
   const openedAt = (startRevision: number) => progress.opened({ ...request, startRevision });

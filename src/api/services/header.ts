@@ -4,10 +4,11 @@ import type { Backend } from "../../backend/backend.ts";
 
 /** The header of this member's response at a revision. */
 export function responseHeader(
-  { clusterId, memberId, term }: Pick<Backend, "clusterId" | "memberId" | "term">,
+  backend: Pick<Backend, "clusterId" | "memberId" | "term" | "leader">,
   revision: number,
 ): ResponseHeader {
-  return { clusterId, memberId, revision, raftTerm: term };
+  const { clusterId, memberId, term, leader } = backend;
+  return { clusterId, memberId, revision, raftTerm: term, leaderId: leader };
 }
 
 /** The header of another service's response, which is always set. */

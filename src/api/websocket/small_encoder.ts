@@ -44,6 +44,7 @@ function isSame(a: WatchResponse, b: WatchResponse): boolean {
     a.events.every((event, i) => event === b.events[i]) &&
     a.header?.revision === b.header?.revision &&
     a.header?.raftTerm === b.header?.raftTerm &&
+    a.header?.leaderId === b.header?.leaderId &&
     a.header?.memberId === b.header?.memberId &&
     a.header?.clusterId === b.header?.clusterId &&
     a.created === b.created &&

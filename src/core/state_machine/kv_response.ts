@@ -72,5 +72,5 @@ function innerRangeResponse(range: RangeResult): RangeResponse {
 
 /** The header of the response to an operation of a transaction. */
 export function headerOf(revision: number): ResponseHeader {
-  return { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 };
+  return { clusterId: 0n, memberId: 0n, revision, raftTerm: 0, leaderId: 0n };
 }

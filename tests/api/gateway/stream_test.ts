@@ -60,14 +60,14 @@ Deno.test("serveBidiStream() sends each event promptly, even after the request b
     const lines = new LineReader(await watch(url, CREATE_A));
     assertEquals(
       await lines.next(),
-      `{"result":{${HEADER},"revision":"1","raft_term":"2"},"created":true}}`,
+      `{"result":{${HEADER},"revision":"1","raft_term":"2","leader_id":"2748"},"created":true}}`,
     );
     for (const revision of [2, 3, 4]) {
       await put(url, "a", "a");
       const create = '"key":"YQ==","create_revision":"2"';
       assertEquals(
         await lines.next(),
-        `{"result":{${HEADER},"revision":"${revision}","raft_term":"2"},"events":[{"kv":{` +
+        `{"result":{${HEADER},"revision":"${revision}","raft_term":"2","leader_id":"2748"},"events":[{"kv":{` +
           `${create},"mod_revision":"${revision}","version":"${revision - 1}","value":"YQ=="}}]}}`,
       );
     }

@@ -23,7 +23,13 @@ const range = create(RangeRequest, { key: KEY });
 Deno.test("createGrpcHandlers() serves unary methods, with etcd's header", async () => {
   await using client = await TestClient.open();
   const { header } = await client.call(PUT, [PutRequest, put], PutResponse);
-  assertEquals(header, { clusterId: 0x123n, memberId: 0xabcn, revision: 2, raftTerm: 2 });
+  assertEquals(header, {
+    clusterId: 0x123n,
+    memberId: 0xabcn,
+    revision: 2,
+    raftTerm: 2,
+    leaderId: 0xabcn,
+  });
   const { kvs, count } = await client.call(RANGE, [RangeRequest, range], RangeResponse);
   assertEquals([count, kvs[0].value, kvs[0].modRevision], [1, VALUE, 2]);
 });

@@ -44,8 +44,8 @@ const ERRORS: Readonly<Record<string, string>> = {
 
 Deno.test("AuthService starts with authentication off and no users or roles", async () => {
   const { member, call } = setUp();
-  const { clusterId, memberId, term: raftTerm } = member.status();
-  const header = { clusterId, memberId, revision: 1, raftTerm };
+  const { clusterId, memberId, term: raftTerm, leader: leaderId } = member.status();
+  const header = { clusterId, memberId, revision: 1, raftTerm, leaderId };
   assertEquals(await call("AuthStatus"), { header, enabled: false, authRevision: 1 });
   assertEquals(await call("AuthDisable"), { header });
   assertEquals(await call("UserList"), { header, users: [] });

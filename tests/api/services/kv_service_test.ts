@@ -53,7 +53,7 @@ Deno.test("KvService.put() fills in the header and proposes the client's encoded
   const request = create(PutRequest, { key, prevKv: true });
   const first = await kv.put(request, ANONYMOUS_CONTEXT);
   assertEquals(first, {
-    header: { clusterId: 0x123n, memberId: 0xabcn, revision: 2, raftTerm: 2 },
+    header: { clusterId: 0x123n, memberId: 0xabcn, revision: 2, raftTerm: 2, leaderId: 0xabcn },
   });
   const encoded = encodeToBytes(PutRequest, { ...request, value: key });
   await kv.put(request, ANONYMOUS_CONTEXT, encoded);

@@ -8,7 +8,7 @@ import { Event, KeyValue, PutResponse } from "../../../src/proto/kv.ts";
 import { WatchResponse } from "../../../src/proto/watch.ts";
 
 const eventOf = (value) => create(Event, { kv: create(KeyValue, { value }) });
-const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
+const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1, leaderId: 1n };
 const RESPONSE = create(WatchResponse, { header, events: [eventOf(Uint8Array.of(1))] });
 
 Deno.test("SmallEncoder reuses the bytes of an equal response", () => {
@@ -18,7 +18,7 @@ Deno.test("SmallEncoder reuses the bytes of an equal response", () => {
 });
 
 Deno.test("SmallEncoder tells responses apart by every field", () => {
-  const otherHeader = { clusterId: 2n, memberId: 2n, revision: 2, raftTerm: 2 };
+  const otherHeader = { clusterId: 2n, memberId: 2n, revision: 2, raftTerm: 2, leaderId: 2n };
   const other = {
     header: otherHeader,
     watchId: 1,

@@ -20,7 +20,13 @@ import { AlarmAction, AlarmType } from "../../../src/proto/maintenance.ts";
 import * as make from "./batches.ts";
 
 const { applyAll, applyOne, batch, bytes, contents, putText } = make;
-const header = (revision: number) => ({ clusterId: 0n, memberId: 0n, revision, raftTerm: 0 });
+const header = (revision: number) => ({
+  clusterId: 0n,
+  memberId: 0n,
+  revision,
+  raftTerm: 0,
+  leaderId: 0n,
+});
 
 function kvOf(key: string, value: string, revisions: [number, number, number], lease = 0n) {
   const [createRevision, modRevision, version] = revisions;

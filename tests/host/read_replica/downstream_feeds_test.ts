@@ -19,7 +19,13 @@ function confirmingFeed() {
     beganAt: 0,
     instances: [],
     readers: new Set(),
-    headerAt: (revision: number) => ({ clusterId: 1n, memberId: 1n, revision, raftTerm: 1 }),
+    headerAt: (revision: number) => ({
+      clusterId: 1n,
+      memberId: 1n,
+      revision,
+      raftTerm: 1,
+      leaderId: 1n,
+    }),
   };
   const replicator = { copy, slices: new SliceScheduler(clock), confirm: () => data.promise };
   const feeds = new DownstreamFeeds(replicator as unknown as Replicator, {

@@ -65,6 +65,22 @@ Deno.test("ReadReplica serves selected keys like the cluster, and forwards other
   assertEquals((await both.commit()).results.map((kv) => kv?.text()), ["c!", "again"]);
 });
 
+Deno.test("ReadReplica names no leader in the responses from its copy", async () => {
+  await using fixture = await begin();
+  const replica = await fixture.open({ allowUnauthenticated: true });
+  const headerOf = async (path: string, body: object) => {
+    const init = { method: "POST", body: JSON.stringify(body) };
+    const response = await replica.fetch(new Request(`http://replica/v3/${path}`, init));
+    const [line] = await take(response.body!.pipeThrough(new TextDecoderStream()).values(), 1);
+    const message = JSON.parse(line);
+    return (message.result ?? message).header;
+  };
+  const key = btoa("c");
+  assertEquals((await headerOf("kv/put", { key })).leader_id, `${fixture.cluster.member.leader}`);
+  assertEquals((await headerOf("kv/range", { key, ...LOCAL })).leader_id, undefined);
+  assertEquals((await headerOf("watch", { create_request: { key } })).leader_id, undefined);
+});
+
 Deno.test("ReadReplica has a write in its copy when the write resolves", async () => {
   await using fixture = await begin();
   const { client } = await fixture.open({ select: { prefix: "a/" } });

@@ -99,7 +99,7 @@ function refusingServices(
   const refuse = () => {
     throw rpcError("user name empty");
   };
-  const header = { clusterId: id, memberId: id, revision: 1, raftTerm: 1 };
+  const header = { clusterId: id, memberId: id, revision: 1, raftTerm: 1, leaderId: id };
   const methods = new Map<object, unknown>([
     [AUTH.Authenticate, authenticate],
     [AUTH.AuthStatus, () => Promise.resolve({ header, enabled: true, authRevision: 1 })],
