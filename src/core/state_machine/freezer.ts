@@ -1,17 +1,16 @@
-import { SLICED_WORK_MS_MAX } from "../../base/limits.ts";
 import type { StoredLease } from "../lease/lease_table.ts";
 import type { HashPass } from "../mvcc/hash_kv.ts";
 import { MergeSort } from "../mvcc/merge_sort.ts";
 import { type RecordAddress, Segment } from "../mvcc/segment.ts";
 import type { Machine } from "./machine.ts";
-import { encodeSnapshotFile, type SnapshotOrigin } from "./snapshot_file.ts";
+import type { SnapshotOrigin } from "./snapshot_file.ts";
 
 /** The comparisons made per step when sorting leases. */
 const SORT_STEP_UNITS = 4_096;
 
 /**
  * Reads all of a machine's current state while later writes change it. The caller must `release`
- * each result. `PagedMachine` and {@linkcode memoryFreezer} implement it.
+ * each result. `PagedMachine` and `MemoryFreezer` implement it.
  */
 export interface Freezer {
   beginBackup(origin: SnapshotOrigin): Backup;
@@ -43,22 +42,8 @@ export interface FrozenData {
   release(): void;
 }
 
-/** A machine in memory shares its immutable segments with its readers. */
-export function memoryFreezer(machine: Machine): Freezer {
-  return {
-    beginBackup(origin) {
-      const parts = encodeSnapshotFile({ ...origin, ...machine.snapshot({ isBackup: true }) });
-      const byteLength = parts.reduce((sum, part) => sum + part.length, 0);
-      return { measure: () => true, byteLength, ...machine.backups.add(parts) };
-    },
-    beginFrozenHash(revision) {
-      return { pass: machine.store.beginHash(revision), msMax: SLICED_WORK_MS_MAX, release() {} };
-    },
-    freezeData: () => dataOf(machine),
-  };
-}
-
-function dataOf({ store, leases }: Machine): FrozenData {
+/** Freezes the data of a machine in memory, which shares its immutable segments. */
+export function freezeData({ store, leases }: Machine): FrozenData {
   const { segments } = store.snapshot();
   const copies: StoredLease[] = [];
   for (const { id, ttlSeconds, endsMs } of leases.list()) copies.push({ id, ttlSeconds, endsMs });

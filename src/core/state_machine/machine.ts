@@ -52,7 +52,6 @@ import type { MembershipChange } from "./membership_change.ts";
 import { MembersTable } from "./members.ts";
 import type { MachineState } from "./outcome.ts";
 import type { CommandResult, Reason } from "./result.ts";
-import { OpenBackups } from "./open_backups.ts";
 import { ProposerTable } from "./proposer_table.ts";
 import { Resumption } from "./resumption.ts";
 
@@ -124,8 +123,8 @@ export class Machine {
   readonly auth: AuthTable;
   /** The journals of changes. */
   readonly journals: JournalTable;
-  /** The backups that are being sent. They are local, and no part of the replicated state. */
-  readonly backups: OpenBackups;
+  /** Called whenever the store may have dropped segments. It must not change the machine. */
+  onStoreChange: (cause: "batch" | "restore") => void = () => {};
 
   /** The tables in the snapshot header, in stored order. The leases come first. */
   readonly tables: readonly SnapshotPart[];
@@ -148,7 +147,6 @@ export class Machine {
     this.#compactionStepBytes = compactionStepBytes ?? COMPACTION_STEP_BYTES;
     this.#levelMax = levelMax ?? LEVEL;
     this.store = new HashedStore(options, start);
-    this.backups = new OpenBackups(this.store);
     this.#onLeaseGrowth = options.onLeaseGrowth ?? (() => {});
     const { leases, beginRevocation } = start ??
       revocableInBulk(this.store, new LeaseTable(this.#onLeaseGrowth));
@@ -293,7 +291,7 @@ export class Machine {
     this.#state.prepared = null;
     this.auth.noteStore();
     this.store.compactStep(this.#compactionStepBytes);
-    this.backups.noteStore();
+    this.onStoreChange("batch");
     return { origin, incarnation, number, duplicate, results };
   }
 
@@ -382,7 +380,7 @@ export class Machine {
       this.#state.prepared = null;
       this.store.endRestore(pass);
       restore(this);
-      this.backups.cancelExcess();
+      this.onStoreChange("restore");
     };
   }
 

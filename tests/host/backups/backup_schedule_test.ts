@@ -133,7 +133,7 @@ Deno.test("BackupSchedule takes no backup that a quorum has not confirmed", asyn
 Deno.test("BackupSchedule releases the snapshot of a stalled backup, which then never counts", async () => {
   await using member = scheduled();
   const { freezer } = member.backend;
-  const begin = freezer.beginBackup;
+  const begin = freezer.beginBackup.bind(freezer);
   let isReleased = false;
   freezer.beginBackup = (origin) => ({ ...begin(origin), release: () => isReleased = true });
   const [stalled, resumed] = [Promise.withResolvers(), Promise.withResolvers()];

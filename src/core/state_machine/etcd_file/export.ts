@@ -5,7 +5,7 @@ import type { RecordAddress } from "../../mvcc/segment.ts";
 import { Role, User } from "../../../proto/auth.ts";
 import { create, encode, encodeToBytes } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/kv.ts";
-import { type FrozenData, memoryFreezer } from "../freezer.ts";
+import { freezeData, type FrozenData } from "../freezer.ts";
 import type { Machine } from "../machine.ts";
 import type { SnapshotOrigin } from "../snapshot_file.ts";
 import type { Pair } from "./bolt_format.ts";
@@ -40,7 +40,7 @@ const REVISION_MARKER_KEY = encodeUtf8("\0kv.revision");
 export function exportToEtcd(
   machine: Machine,
   origin: SnapshotOrigin,
-  frozen: FrozenData = memoryFreezer(machine).freezeData(),
+  frozen: FrozenData = freezeData(machine),
 ): Generator<void, BoltFile> {
   const { auth, store, leases } = machine;
   const { revision, compactRevision } = store;

@@ -1,6 +1,13 @@
-/** Bounds the memory that slow backups keep after compaction has discarded it from the store. */
-import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
-import type { MvccStore } from "../mvcc/store.ts";
+import { SLICED_WORK_MS_MAX } from "../base/limits.ts";
+import { GrpcCode, RpcError } from "../base/rpc_error.ts";
+import {
+  type Backup,
+  freezeData,
+  type Freezer,
+  type FrozenData,
+} from "../core/state_machine/freezer.ts";
+import type { Machine } from "../core/state_machine/machine.ts";
+import { encodeSnapshotFile, type SnapshotOrigin } from "../core/state_machine/snapshot_file.ts";
 
 /** The memory that a process has left beside its store. */
 export interface SpareMemory {
@@ -8,16 +15,6 @@ export interface SpareMemory {
   readonly spareBytes: number;
   /** How to raise the limit. */
   readonly advice: string;
-}
-
-/** A snapshot file that is being sent. */
-export interface OpenBackup {
-  /**
-   * Yields each part once, and then lets go of it.
-   * @throws {RpcError} if the backup was canceled to free memory
-   */
-  parts(): Iterable<Uint8Array>;
-  release(): void;
 }
 
 interface UnsentParts {
@@ -28,39 +25,54 @@ interface UnsentParts {
 }
 
 /**
- * The backups of a store in memory. A backup shares the store's segments, and so costs memory only
- * for those that the store drops before the backup has sent them. If these do not fit, the backup
- * fails: a backup can be retried, and must not cost a write or the process.
+ * Freezes a machine in memory. A backup shares the store's immutable segments, and so costs memory
+ * only for those that the store drops before the backup has sent them. If these do not fit, the
+ * backup fails: a backup can be retried, and must not cost a write or the process.
  */
-export class OpenBackups {
-  /** The owner of the machine sets this if its memory is limited. */
-  memory: SpareMemory = { spareBytes: Infinity, advice: "" };
-  readonly #store: MvccStore;
+export class MemoryFreezer implements Freezer {
+  readonly #machine: Machine;
+  readonly #memory: SpareMemory;
   readonly #open = new Set<UnsentParts>();
   /** The store's size at the last check. */
   #checkedBytes = 0;
 
-  constructor(store: MvccStore) {
-    this.#store = store;
+  constructor(machine: Machine, memory: SpareMemory) {
+    this.#machine = machine;
+    this.#memory = memory;
+    machine.onStoreChange = (cause) => {
+      if (this.#open.size === 0) return;
+      // The size changes in large steps, so few batches need a check.
+      const isResized = machine.store.bytesTotal !== this.#checkedBytes;
+      if (isResized || cause === "restore") this.#cancelExcess();
+    };
   }
 
-  /** Takes ownership of the parts of a snapshot that was just taken. */
-  add(parts: Uint8Array[]): OpenBackup {
+  /** Its `parts` throws an `RpcError` if the backup was canceled to free memory. */
+  beginBackup(origin: SnapshotOrigin): Backup {
+    const parts = encodeSnapshotFile({ ...origin, ...this.#machine.snapshot({ isBackup: true }) });
     const unsent: UnsentParts = { parts, shared: new WeakSet(this.#buffers()), failure: null };
     this.#open.add(unsent);
-    return { parts: () => drain(unsent), release: () => this.#release(unsent) };
+    return {
+      measure: () => true,
+      byteLength: parts.reduce((sum, part) => sum + part.length, 0),
+      parts: () => drain(unsent),
+      release: () => this.#release(unsent),
+    };
   }
 
-  /** Calls `cancelExcess` if the store's size has changed, which it does in large steps. */
-  noteStore(): void {
-    if (this.#open.size > 0 && this.#store.bytesTotal !== this.#checkedBytes) this.cancelExcess();
+  beginFrozenHash(revision: number): ReturnType<Freezer["beginFrozenHash"]> {
+    const pass = this.#machine.store.beginHash(revision);
+    return { pass, msMax: SLICED_WORK_MS_MAX, release() {} };
+  }
+
+  freezeData(): FrozenData {
+    return freezeData(this.#machine);
   }
 
   /** Cancels backups, oldest first, until the segments that only backups keep fit. */
-  cancelExcess(): void {
-    if (this.#open.size === 0) return;
-    this.#checkedBytes = this.#store.bytesTotal;
-    const { spareBytes, advice } = this.memory;
+  #cancelExcess(): void {
+    this.#checkedBytes = this.#machine.store.bytesTotal;
+    const { spareBytes, advice } = this.#memory;
     if (spareBytes === Infinity) return;
     const stored = new Set(this.#buffers());
     for (const unsent of this.#open) {
@@ -83,7 +95,7 @@ export class OpenBackups {
   }
 
   #buffers(): ArrayBufferLike[] {
-    return this.#store.memory.log.segments.map(({ view }) => view.buffer);
+    return this.#machine.store.memory.log.segments.map(({ view }) => view.buffer);
   }
 }
 
