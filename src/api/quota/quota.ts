@@ -12,13 +12,13 @@ import { AlarmType } from "../../proto/maintenance.ts";
 import { REQUEST_TIMEOUT_BASE_MS } from "../../base/limits.ts";
 
 /** A generous estimate of a key's overhead in the store. */
-export const KEY_OVERHEAD_BYTES = 256;
+export const QUOTA_BYTES_PER_KEY = 256;
 /** The quota that the keys of one job's claim take, without its value and record. */
 export const CLAIM_BYTES = 1_024;
 
 /** The bytes that a put adds to the store. */
 export function putCost({ key, value }: PutRequest): number {
-  return KEY_OVERHEAD_BYTES + key.length + value.length;
+  return QUOTA_BYTES_PER_KEY + key.length + value.length;
 }
 
 /** The bytes that a transaction adds: those of its more expensive branch. */
@@ -53,7 +53,7 @@ export async function reclaimSpaceOrThrow(backend: Backend, costBytes: number): 
     await whenFull.requireMemoryFor(costBytes);
   }
   const active = alarms.get(AlarmType.NOSPACE);
-  const isFull = !isHuge || !backend.hasSpaceFor(KEY_OVERHEAD_BYTES);
+  const isFull = !isHuge || !backend.hasSpaceFor(QUOTA_BYTES_PER_KEY);
   if (isFull && !active.some((alarm) => alarm.memberId === memberId)) {
     const { kind, body } = raiseAlarmCommand(memberId, AlarmType.NOSPACE);
     try {

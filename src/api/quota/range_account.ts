@@ -2,7 +2,7 @@ import { type Backend, NO_LEASES } from "../../backend/backend.ts";
 import type { KeyInterval } from "../../core/mvcc/key_interval.ts";
 import type { PutRequest, TxnRequest } from "../../proto/kv.ts";
 import { measureInterval } from "../services/interval_size.ts";
-import { KEY_OVERHEAD_BYTES, txnCost } from "./quota.ts";
+import { QUOTA_BYTES_PER_KEY, txnCost } from "./quota.ts";
 import { SpaceRefusal } from "./refusal.ts";
 import { growthOf, netCostOf } from "./write_cost.ts";
 
@@ -62,7 +62,7 @@ export class RangeAccount {
     const isFirst = this.#finishedTicket === this.#lastTicket;
     const costBytes = txnCost(write.txn);
     // No range is larger than the store, so a small store needs no lookup and no measurement.
-    const storeBytes = store.bytesTotal + KEY_OVERHEAD_BYTES * store.keyCount;
+    const storeBytes = store.bytesTotal + QUOTA_BYTES_PER_KEY * store.keyCount;
     if (isFirst && storeBytes + this.#inFlightBytes + costBytes <= write.quotaBytes) {
       this.#charge(write, costBytes);
       return null;
@@ -143,7 +143,7 @@ export class RangeAccount {
       const startMs = clock.nowMs();
       const { keyCount, byteCount } = await measureInterval(backend, this.#range);
       const pauseMs = Math.min(SIZE_TTL_MS, SCAN_SPACING * (clock.nowMs() - startMs));
-      const bytes = byteCount + KEY_OVERHEAD_BYTES * keyCount;
+      const bytes = byteCount + QUOTA_BYTES_PER_KEY * keyCount;
       this.#measured = { revision, bytes, nextScanMs: startMs + pauseMs };
     }
     this.#measuredTicket = ticket;

@@ -7,7 +7,7 @@ import { isNext, NEXT_JOBS_MAX, type NextRequest } from "../../proto/jobs.ts";
 import { type ExtendedOp, operationsOf, outlineOfTxn, txnOfCall } from "../../proto/keys.ts";
 import type { PutRequest, RequestOp, TxnRequest } from "../../proto/kv.ts";
 import type { Rpc } from "../../proto/rpc.ts";
-import { CLAIM_BYTES, KEY_OVERHEAD_BYTES, putCost, txnCost } from "./quota.ts";
+import { CLAIM_BYTES, putCost, QUOTA_BYTES_PER_KEY, txnCost } from "./quota.ts";
 
 /** The estimated cost of one call. */
 export interface WriteCost {
@@ -74,7 +74,7 @@ function deletedBytesOf(store: StoreView, operations: readonly RequestOp[]): num
 
 function sizeOfKey({ table }: StoreView, key: Uint8Array): number {
   if (table.find(key) < 0 || !table.foundAlive) return 0;
-  return KEY_OVERHEAD_BYTES + key.length + table.foundSegment.valueBytes(table.foundOffset);
+  return QUOTA_BYTES_PER_KEY + key.length + table.foundSegment.valueBytes(table.foundOffset);
 }
 
 function leaseBytesOf(operation: ExtendedOp): number {

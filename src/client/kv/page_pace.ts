@@ -9,7 +9,7 @@ const PAGE_BYTES_MAX = 1_073_741_824;
 /** A page should take this much longer than the fastest. Other responses wait behind it. */
 const EXTRA_MS = 1_000;
 /** About what a server counts for each key, beside that key and its value. */
-const KEY_OVERHEAD_BYTES = 48;
+const PAGE_BYTES_PER_KEY = 48;
 
 /** Fits the pages of a range to the link: they start small, and grow while they arrive quickly. */
 export class PagePace {
@@ -33,7 +33,7 @@ export class PagePace {
     const page = await send({ ...request, page: { bytesMax: this.#bytesMax } });
     const tookMs = this.lastMs = Math.max(1, this.#clock.nowMs() - startMs);
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
-    const bytesPerMs = (bytesOf(page) + KEY_OVERHEAD_BYTES * page.kvs.length) / tookMs;
+    const bytesPerMs = (bytesOf(page) + PAGE_BYTES_PER_KEY * page.kvs.length) / tookMs;
     const bytes = Math.round(bytesPerMs * (this.#fastestMs + EXTRA_MS));
     this.#bytesMax = Math.max(PAGE_BYTES_MIN, Math.min(bytes, PAGE_BYTES_MAX));
     return page;

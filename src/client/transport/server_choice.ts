@@ -1,7 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import type { KvorumError } from "../errors.ts";
 import { FAILOVER_INTERVAL_MS } from "../limits.ts";
-import { ClusterIdentity, type Kinship } from "./cluster_identity.ts";
+import { ClusterIdentity, type ClusterMatch } from "./cluster_identity.ts";
 import { isServerFault } from "./retry_policy.ts";
 
 /**
@@ -70,16 +70,16 @@ export class ServerChoice<S> {
   }
 
   /** Decides on the cluster ID that a server reports. The caller must leave a foreign server. */
-  onClusterId(server: S, clusterId: bigint): Kinship {
+  onClusterId(server: S, clusterId: bigint): ClusterMatch {
     const before = this.clusterId;
     // This may be a restore, which only a new round can confirm. That round needs no backoff.
     if (this.#identity.isFirstChange(server, clusterId)) this.#failureCount = 0;
-    const kinship = this.#identity.identify(server, clusterId, this.#servers);
-    if (kinship !== "foreign" && server === this.server) this.#choice = { is: "verified", server };
+    const match = this.#identity.identify(server, clusterId, this.#servers);
+    if (match !== "foreign" && server === this.server) this.#choice = { is: "verified", server };
     else if (this.clusterId !== before || server === this.server) {
       this.#choice = this.#trying(this.server);
     }
-    return kinship;
+    return match;
   }
 
   /** Decides whether to leave a server that has returned an error. If so, `onFailure` follows. */

@@ -23,13 +23,13 @@ import { assert } from "../../base/assert.ts";
 const SURPLUS_KEYS_MAX = 256;
 
 /** What a key counts against a byte limit beyond its own bytes and its value. */
-const KEY_OVERHEAD_BYTES = 32;
+const RESPONSE_BYTES_PER_KEY = 32;
 
 /**
  * The size that keys with `byteCount` bytes in all, including their values, count against a limit.
  */
 export function sizeOfKeys(keyCount: number, byteCount: number): number {
-  return byteCount + KEY_OVERHEAD_BYTES * keyCount;
+  return byteCount + RESPONSE_BYTES_PER_KEY * keyCount;
 }
 
 /** Whether a record belongs in a result. */

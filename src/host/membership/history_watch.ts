@@ -14,7 +14,7 @@ const STORE_BYTES_MIN = 128 * MIB;
 /** A store that is mostly live data is measured again once it has grown by this factor. */
 const GROWTH = 1.25;
 /** More than the store needs for a key besides its name and value. */
-const KEY_OVERHEAD_BYTES = 128;
+const STORED_BYTES_PER_KEY = 128;
 /** The store does not count its live bytes, so each step adds up one page of keys. */
 const STEP_MS = 1_000;
 const KEYS_PER_STEP = 5_000;
@@ -43,7 +43,7 @@ export function watchHistory(
     const page = store.range(create(RangeRequest, request));
     assert(typeof page !== "string", "A store in memory must serve its current revision");
     for (const { key, value } of page.kvs) {
-      scan.liveBytes += key.length + value.length + KEY_OVERHEAD_BYTES;
+      scan.liveBytes += key.length + value.length + STORED_BYTES_PER_KEY;
     }
     if (page.more) return void (scan.key = keyAfter(page.kvs[page.kvs.length - 1].key));
     const { storeBytes, liveBytes } = scan;

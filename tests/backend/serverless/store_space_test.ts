@@ -1,5 +1,5 @@
 /** What a store does with a write that does not fit. */
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { op, status } from "../../../src/host/serverless/mod.ts";
 import { Deployment } from "./deployment.ts";
 
@@ -58,6 +58,20 @@ Deno.test("StoreSpace.problems() reports an instance at its memory limit", () =>
   }));
 
 const SMALL_MEMORY = { leaseBytes: 1_000_000, residentBytes: 9_000_000, storeBytes: 3_000_000 };
+
+Deno.test("a backup fails if the records that only it keeps exceed an instance's memory", () =>
+  new Deployment().run(async (deployment) => {
+    const instance = await deployment.start({
+      memory: { leaseBytes: 1_000_000, residentBytes: 6_000_000 },
+    });
+    const overwrite = async () => {
+      for (let i = 0; i < 30; i++) await instance.put(`key/${i}`, VALUE);
+    };
+    await overwrite();
+    const backup = instance.log.freezer.beginBackup({ clusterId: 1n, index: 1, term: 1 });
+    for (let round = 0; round < 3; round++) await overwrite();
+    assertThrows(() => [...backup.parts()], Error, "canceled the backup at its memory limit");
+  }));
 
 Deno.test("history never fills an instance's memory", () =>
   new Deployment().run(async (deployment) => {

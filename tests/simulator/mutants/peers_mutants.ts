@@ -294,7 +294,7 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
     file: "host/membership/peers/cluster_token.ts",
     search: "haveJoined && own",
     replace: "false && own",
-    caughtBy: [STEPS, "lessonFrom"],
+    caughtBy: [STEPS, "learnedFromPeer"],
   },
   {
     name: "membership: a voter admits another token",

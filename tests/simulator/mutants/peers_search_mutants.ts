@@ -20,7 +20,7 @@ export const PEERS_SEARCH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "peers search: a member learns from another token",
-    file: "host/membership/peers/lesson.ts",
+    file: "host/membership/peers/learned_from_peer.ts",
     search: " || hasOtherToken(own, peer)",
     replace: "",
     caughtBy: [SEARCH, "another token at a listed address"],
@@ -104,7 +104,7 @@ export const PEERS_SEARCH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "peers search: a restored peer is not remembered",
-    file: "host/membership/peers/lesson.ts",
+    file: "host/membership/peers/learned_from_peer.ts",
     search: 'peer.state === "empty"',
     replace: 'peer.state !== "member"',
     caughtBy: [SEARCH, "a restore"],

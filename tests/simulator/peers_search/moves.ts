@@ -6,7 +6,7 @@ import {
   entryStep,
   planOf,
 } from "../../../src/host/membership/peers/entry_step.ts";
-import { lessonFrom } from "../../../src/host/membership/peers/lesson.ts";
+import { learnedFromPeer } from "../../../src/host/membership/peers/learned_from_peer.ts";
 import type { Profile } from "../../../src/host/membership/peers/messages.ts";
 import { restoreStep } from "../../../src/host/membership/peers/restore_step.ts";
 import { checkEntry, checkLearned, checkNewMember } from "./checks.ts";
@@ -51,7 +51,7 @@ export function* movesOf(world: World): Generator<Move> {
 function* entryMoves(world: World, process: Process): Generator<Move> {
   const { label, deployment, isPinned } = process.machine;
   const pinnedId = isPinned ? pinnedIdOf(world, deployment) : null;
-  for (const { after, sender } of lessonsOf(process)) {
+  for (const { after, sender } of requestEffectsOf(process)) {
     yield {
       kind: "request",
       describe: () => `${label} gets a request from ${describeProfile(sender)}`,
@@ -88,12 +88,12 @@ const pinnedIdOf = cached(
  * The distinct effects of a request from an unlisted address. A request from a listed one has the
  * same effect as a response.
  */
-const lessonsOf = cached(numberOf, (process: Process) => {
-  const lessons = process.inbox.filter(({ self }) =>
+const requestEffectsOf = cached(numberOf, (process: Process) => {
+  const effects = process.inbox.filter(({ self }) =>
     !process.machine.list.includes(self.peerUrls[0])
   )
     .map((sender) => ({ sender, after: afterHearing(process, sender) }));
-  return distinct(lessons, ({ after }) => numberOf(after));
+  return distinct(effects, ({ after }) => numberOf(after));
 });
 
 /** The distinct results of all the surveys that an empty process can complete. */
@@ -141,7 +141,7 @@ function surveysOf(process: Process): Survey[] {
 function afterHearing(process: Process, peer: Profile): Process {
   if (process.state !== "empty") return process;
   const { machine: { list, address, token }, learned } = process;
-  const { urls, seenId } = lessonFrom(profileOf(process), peer);
+  const { urls, seenId } = learnedFromPeer(profileOf(process), peer);
   const added = urls.filter((url) => !list.includes(url) && url !== address);
   const isOwnUnstarted = peer.leader === 0n &&
     peer.founders.some(({ id, instanceId }) => id === recordOf(process).id && !instanceId.length);

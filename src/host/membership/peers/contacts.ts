@@ -3,7 +3,7 @@ import type { ClusterId } from "../../../base/ids.ts";
 import { pause } from "../../../platform/wait.ts";
 import { canonicalUrl, isPeerUrl } from "../peer_urls.ts";
 import type { Exchange, Failure } from "./exchange.ts";
-import { lessonFrom } from "./lesson.ts";
+import { learnedFromPeer } from "./learned_from_peer.ts";
 import type { Profile } from "./messages.ts";
 import type { GroupSettings } from "./settings.ts";
 
@@ -46,7 +46,7 @@ export class Contacts {
 
   /** Remembers what a peer's request or response shows of a cluster. */
   learnFrom(own: Profile, peer: Profile): void {
-    const { urls, seenId } = lessonFrom(own, peer);
+    const { urls, seenId } = learnedFromPeer(own, peer);
     this.learn(urls);
     this.#seenId = seenId ?? this.#seenId;
   }

@@ -48,7 +48,7 @@ export type Obstacle =
 export interface Allegiance {
   /** The option `clusterId`, which _pins_ the member to that cluster. */
   readonly pinnedId: ClusterId | null;
-  /** The last cluster that this process has seen; see `lesson.ts`. */
+  /** The last cluster that this process has seen; see `learned_from_peer.ts`. */
   readonly seenId: ClusterId | null;
 }
 

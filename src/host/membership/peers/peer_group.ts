@@ -9,8 +9,8 @@
  * admits others (`admission_step.ts`, `admit.ts`), and finds those that have moved (`locate.ts`).
  * Timers only pace retries and reports.
  *
- * The `*_step.ts` files and `lesson.ts` make every decision that safety depends on. They are pure,
- * so that `tests/simulator/peers_search/` can check them in every order of events.
+ * The `*_step.ts` files and `learned_from_peer.ts` make every decision that safety depends on. They
+ * are pure, so that `tests/simulator/peers_search/` can check them in every order of events.
  */
 import type { Member } from "../../../backend/member/member.ts";
 import type { MemberIdentity } from "../../../backend/member/membership/identity.ts";

@@ -6,7 +6,7 @@ import {
 } from "../../../../src/host/membership/peers/admission_step.ts";
 import { entryStep } from "../../../../src/host/membership/peers/entry_step.ts";
 import { memberIdFor } from "../../../../src/host/membership/peers/ids.ts";
-import { lessonFrom } from "../../../../src/host/membership/peers/lesson.ts";
+import { learnedFromPeer } from "../../../../src/host/membership/peers/learned_from_peer.ts";
 import { restoreStep } from "../../../../src/host/membership/peers/restore_step.ts";
 import { promotionStep } from "../../../../src/host/membership/promotion.ts";
 
@@ -107,7 +107,7 @@ Deno.test("entryStep() keeps a member to the cluster that it has seen, or is con
   }
 });
 
-Deno.test("lessonFrom() learns from the members of a cluster with the same token", () => {
+Deno.test("learnedFromPeer() learns from the members of a cluster with the same token", () => {
   const awaiting = { founders: [{ ...A, instanceId: NO_ID }, B, C] };
   const other = { token: "staging" };
   const table = {
@@ -121,7 +121,7 @@ Deno.test("lessonFrom() learns from the members of a cluster with the same token
     "another token in another cluster": [member(A, { clusterId: 8n }), member(D, other), "", null],
   };
   for (const [situation, [own, peer, hosts, seenId]] of Object.entries(table)) {
-    assertEquals(lessonFrom(own, peer), { urls: [...hosts].map(urlOf), seenId }, situation);
+    assertEquals(learnedFromPeer(own, peer), { urls: [...hosts].map(urlOf), seenId }, situation);
   }
 });
 

@@ -5,7 +5,7 @@ import { awaitsFounder } from "./founders.ts";
 import type { Profile } from "./messages.ts";
 
 /** What a process remembers until it stops. */
-export interface Lesson {
+export interface LearnedFromPeer {
   /** The URLs of members, to include in later surveys. */
   readonly urls: readonly string[];
   /** The cluster that the process has now seen, or null. */
@@ -13,7 +13,7 @@ export interface Lesson {
 }
 
 /** Decides what a process learns from a peer's description of itself. */
-export function lessonFrom(own: Profile, peer: Profile): Lesson {
+export function learnedFromPeer(own: Profile, peer: Profile): LearnedFromPeer {
   if (peer.state === "empty" || hasOtherToken(own, peer)) return { urls: [], seenId: null };
   // The first founder may lose its disk before the others have started. They must then be able to
   // form the cluster anew.
