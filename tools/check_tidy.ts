@@ -7,8 +7,7 @@ import { isFile, sourceFiles } from "./source_files.ts";
 const LINES_MAX = 500;
 /** An empty line, or one that holds only a comment. */
 const NOT_CODE = /^\s*(?:$|\/\/|\/\*|\*(?: |\/|$))/;
-/** The main entry point, and the npm launcher, which imports from the bundled source. */
-const FILES = ["mod.ts", "tools/release/command/kvorum.js"];
+const FILES = ["mod.ts"];
 const FOLDERS = ["src", "tests", "bench", "demo", "tools"];
 // The markers are split so that this file does not match itself.
 const LEFTOVER = new RegExp(`\\b(?:FIX${"ME"}|XX${"X"})\\b`);

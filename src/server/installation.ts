@@ -1,6 +1,7 @@
 /** Where the program's own files are: in a checkout, in an npm package, or on JSR. */
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { RUNTIME_FLAGS } from "./runtime/launcher_contract.ts";
 import { isCompiled, RUNTIME } from "./runtime/runtime.ts";
 
 /** The folder that `deno task build` writes the dashboard to; empty for a program loaded by URL. */
@@ -29,10 +30,9 @@ export function denoProgram(): string[] {
   return [DENO_HEAP_FLAG, ...features, ...config, MAIN.href];
 }
 
-/** The arguments of `node` or `bun` that start the command. Keep the launcher's flags the same. */
+/** The arguments of `node` or `bun` that start the command. */
 export function nodeProgram(): string[] {
-  const flags = RUNTIME === "bun" ? ["--no-env-file"] : ["--initial-old-space-size=256"];
-  return [...flags, fileURLToPath(MAIN)];
+  return [...RUNTIME_FLAGS[RUNTIME === "bun" ? "bun" : "node"], fileURLToPath(MAIN)];
 }
 
 /** What a user types to run this installation's command. */

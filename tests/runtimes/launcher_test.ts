@@ -17,9 +17,13 @@ import { bun, node, runtimesIgnored } from "./runtimes.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { ServedMember } from "../support/served_member.ts";
 
-const LAUNCHER = new URL("../../tools/release/command/kvorum.js", import.meta.url);
 const PATH_WITH_DENO = `${dirname(Deno.execPath())}:${Deno.env.get("PATH")}`;
 const ignore = runtimesIgnored;
+
+async function bundledLauncher(): Promise<string> {
+  const main = (await kvorumCommand("node")).at(-1)!;
+  return `${dirname(main)}/../../bin/kvorum.js`;
+}
 
 /** Lays out an unpacked package with no `node_modules`, and returns the path of its command. */
 async function unpackedCommand(): Promise<string> {
@@ -28,7 +32,7 @@ async function unpackedCommand(): Promise<string> {
   cpSync(dirname(dirname(main)), `${directory}/src`, { recursive: true });
   await Deno.writeTextFile(`${directory}/package.json`, '{ "type": "module" }');
   await Deno.mkdir(`${directory}/bin`);
-  await Deno.copyFile(LAUNCHER, `${directory}/bin/kvorum.mjs`);
+  await Deno.copyFile(await bundledLauncher(), `${directory}/bin/kvorum.mjs`);
   return `${directory}/bin/kvorum.mjs`;
 }
 
@@ -56,7 +60,7 @@ Deno.test("the command starts Deno without its check for updates", { ignore }, a
   const directory = tempDirectory();
   const deno = '#!/bin/sh\necho "deno 9.0.0 with DENO_NO_UPDATE_CHECK=$DENO_NO_UPDATE_CHECK"\n';
   await Deno.writeTextFile(`${directory}/deno`, deno, { mode: 0o755 });
-  await Deno.copyFile(LAUNCHER, `${directory}/kvorum.mjs`);
+  await Deno.copyFile(await bundledLauncher(), `${directory}/kvorum.mjs`);
   // Node.js replaces itself with Deno, and Bun starts it as a child.
   for (const launcher of [node, bun]) {
     const { stdout } = await new Deno.Command(await launcher(), {
@@ -74,7 +78,7 @@ for (const launcher of [node, bun]) {
     const directory = tempDirectory();
     await Deno.mkdir(`${directory}/src/server`, { recursive: true });
     await Deno.mkdir(`${directory}/bin`);
-    await Deno.copyFile(LAUNCHER, `${directory}/bin/kvorum.mjs`);
+    await Deno.copyFile(await bundledLauncher(), `${directory}/bin/kvorum.mjs`);
     await new Deno.Command("mkfifo", { args: [`${directory}/pipe`] }).output();
     // Opening a pipe without a writer blocks a thread, as a lookup that hangs does.
     await Deno.writeTextFile(
@@ -125,7 +129,7 @@ Deno.test(
     const directory = tempDirectory();
     await Deno.mkdir(`${directory}/src/server`, { recursive: true });
     await Deno.mkdir(`${directory}/bin`);
-    await Deno.copyFile(LAUNCHER, `${directory}/bin/kvorum.mjs`);
+    await Deno.copyFile(await bundledLauncher(), `${directory}/bin/kvorum.mjs`);
     await Deno.writeTextFile(
       `${directory}/src/server/confined.js`,
       `const [signal, reaction] = process.argv.slice(2);

@@ -1,11 +1,9 @@
 /** Keeps the command's changes to its own environment from the user's programs. */
 import process from "node:process";
 import { UTF8_VARIABLE } from "./arguments.ts";
+import { ADDED_VARIABLE } from "./launcher_contract.ts";
 
 type Variables = Record<string, string | undefined>;
-
-/** The npm launcher sets this to the name of a variable that it has added for the runtime. */
-const ADDED_VARIABLE = "KVORUM_LAUNCHER_ADDED";
 
 const originals: Variables = {};
 

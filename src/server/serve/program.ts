@@ -7,6 +7,7 @@ import { sleep } from "../../base/sleep.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { argumentProblem } from "../runtime/arguments.ts";
 import { exitNow } from "../runtime/exit.ts";
+import { ignoreSignals, LAUNCHER_VARIABLE } from "../runtime/launcher_contract.ts";
 import { runtimeProblem } from "../runtime/runtime.ts";
 import { mayUseEnvironment } from "../runtime/sandbox.ts";
 import { CommandError } from "../../base/command_error.ts";
@@ -22,8 +23,6 @@ const SELF_SIGNAL_TIMEOUT_MS = 5_000;
 /** Signals within this interval count as one: the terminal and `npx` each deliver one Ctrl-C. */
 const SAME_SIGNAL_MS = 1_000;
 
-/** Set by the npm command when it runs the program as its child. */
-const LAUNCHER_VARIABLE = "KVORUM_LAUNCHER_PID";
 const LAUNCHER_CHECK_MS = 250;
 
 /**
@@ -119,28 +118,6 @@ function isRunning(pid: number): boolean {
   } catch (error) {
     return Object(error).code !== "ESRCH";
   }
-}
-
-/**
- * Ignores the signals that a Go program such as etcd ignores. Log rotation scripts send the first
- * two. Safety: on SIGUSR1 Node.js would open a debugger port, through which any local user can run
- * code in the server.
- *
- * SIGPROF and SIGPWR are left to the runtimes, whose profilers and garbage collectors use them. The
- * npm launcher repeats this list. Ref: Go runtime/sigtab_linux_generic.go.
- */
-function ignoreSignals(): void {
-  if (process.platform === "win32") return;
-  const names = [
-    "SIGUSR1",
-    "SIGUSR2",
-    "SIGALRM",
-    "SIGVTALRM",
-    "SIGXCPU",
-    "SIGXFSZ",
-    "SIGIO",
-  ] as const;
-  for (const name of names) process.on(name, () => {});
 }
 
 /**

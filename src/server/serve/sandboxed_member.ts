@@ -1,6 +1,6 @@
 /** How the process outside Deno's sandbox starts a member inside it. */
 import process from "node:process";
-import { configVariables } from "../flags/config_file.ts";
+import { configVariables } from "../flags/config_source.ts";
 import { NAMES_VARIABLE, processEnvironment } from "../flags/environment.ts";
 import { controlGroupLimit, MEMORY_LIMIT_VARIABLE } from "../runtime/control_group.ts";
 import { type ProcessCommand, sandboxedProcess } from "./serve_process.ts";
