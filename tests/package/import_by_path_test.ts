@@ -11,9 +11,12 @@ Deno.test("The client loads by its path, without an import map", async () => {
   assertEquals(stdout, "function\n", output);
 });
 
-Deno.test("The client imports the version of Croner that the npm package depends on", () => {
-  const source = Deno.readTextFileSync(`${ROOT}/src/extras/schedules/cron.ts`);
-  assert(source.includes(`"${config.imports.croner}"`));
+Deno.test("The client imports the versions that the npm package depends on", () => {
+  const importers = { croner: "extras/schedules/cron.ts", "js-base64": "proto/base64.ts" };
+  for (const [name, file] of Object.entries(importers)) {
+    const source = Deno.readTextFileSync(`${ROOT}/src/${file}`);
+    assert(source.includes(`"${config.imports[name]}"`), name);
+  }
 });
 
 Deno.test("The client type-checks under Deno's default compiler options", async () => {

@@ -14,7 +14,7 @@ import {
   recordKey,
   RECORDS_PREFIX,
 } from "../../core/state_machine/databases/layout.ts";
-import { encodeBase64 } from "../../proto/base64.ts";
+import { encodeBase64Url } from "../../proto/base64.ts";
 import { create, encodeToBytes } from "../../proto/codec.ts";
 import {
   DATABASE_NAME,
@@ -234,8 +234,7 @@ export class DatabaseService {
   #generateToken(readOnly: boolean, expiresAtMs: number): { token: DatabaseToken; text: string } {
     const { prng } = this.#backend;
     const id = toHex(randomBytes(prng, TOKEN_ID_BYTES));
-    const secret = encodeBase64(randomBytes(prng, SECRET_BYTES))
-      .replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+    const secret = encodeBase64Url(randomBytes(prng, SECRET_BYTES));
     const token = { id, secretHash: secretHash(secret), readOnly, expiresAtMs };
     return { token, text: tokenText(id, secret) };
   }
