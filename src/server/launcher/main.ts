@@ -85,7 +85,7 @@ function namedDescriptors(): number[] {
     );
 }
 
-/** Reads a configuration file that is given as a descriptor, which Deno's sandbox could not open. */
+/** Reads a configuration file that is a descriptor, which Deno's sandbox could not open. */
 function passConfigFile(startsProcess: boolean): void {
   const args = process.argv.slice(2);
   const environment = (name: string) => process.env[name];
