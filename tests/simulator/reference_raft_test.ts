@@ -7,7 +7,7 @@ import { ReferenceLeader } from "./checks/reference_leader.ts";
 import { ReferenceMember } from "./checks/reference_member.ts";
 import { ReferenceWindow } from "./checks/reference_window.ts";
 import { appendResponse, heartbeat, lead, member, vote } from "../core/raft/harness/builders.ts";
-import { TestCluster } from "../core/raft/harness/cluster.ts";
+import { RaftCluster } from "../core/raft/harness/cluster.ts";
 import { TestMember } from "../core/raft/harness/member.ts";
 import { entriesFrom } from "../../src/storage/conformance/fixtures.ts";
 import { SeededPrng } from "../../src/base/prng.ts";
@@ -73,7 +73,7 @@ Deno.test("WatchedRaft accepts a read index response from before a restart, and 
 
 /** A watched leader whose `timeoutNow` messages are lost. */
 function losingTimeoutNow() {
-  const cluster = new TestCluster(3, { isWatched: true });
+  const cluster = new RaftCluster(3, { isWatched: true });
   cluster.tick(30);
   cluster.lost = ({ type }) => type === "timeoutNow";
   const leader = cluster.leader!;

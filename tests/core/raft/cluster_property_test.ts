@@ -10,7 +10,7 @@ import fc from "../../support/packages/fast_check.ts";
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { membersOf } from "../../../src/core/raft/configuration.ts";
 import type { MemberChange, Transition } from "../../../src/core/raft/configuration_change.ts";
-import { command, TestCluster } from "./harness/cluster.ts";
+import { command, RaftCluster } from "./harness/cluster.ts";
 import type { TestMember, TestOptions } from "./harness/member.ts";
 import { sized } from "../../support/size.ts";
 
@@ -22,14 +22,14 @@ interface Step {
 }
 
 class History {
-  readonly cluster: TestCluster;
+  readonly cluster: RaftCluster;
   /** For each read context, the highest index applied on any member when the read began. */
   readonly #reads = new Map<number, number>();
   #contexts = 0;
   #commands = 0;
 
   constructor(voters: number, spares: number, options: TestOptions) {
-    this.cluster = new TestCluster(voters, options);
+    this.cluster = new RaftCluster(voters, options);
     const initial = this.cluster.member(1).node.configuration;
     for (let i = 1; i <= spares; i++) this.cluster.add(BigInt(voters + i), initial);
     for (const member of this.cluster.members.values()) member.slowDisk = true;

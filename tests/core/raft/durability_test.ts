@@ -11,7 +11,7 @@ import {
   snapshot,
   vote,
 } from "./harness/builders.ts";
-import { command, TestCluster } from "./harness/cluster.ts";
+import { command, RaftCluster } from "./harness/cluster.ts";
 
 Deno.test("RaftNode as sole voter commits only durable entries", () => {
   const subject = member({ voters: configurationOf([1n]) });
@@ -212,7 +212,7 @@ Deno.test("RaftNode handles a snapshot that arrives during a write", () => {
 });
 
 Deno.test("RaftNode keeps every acknowledged entry when all members crash at once", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.propose("a", "b");
   for (const member of cluster.members.values()) member.slowDisk = true;

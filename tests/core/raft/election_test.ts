@@ -11,7 +11,7 @@ import {
   vote,
   voteResponse,
 } from "./harness/builders.ts";
-import { TestCluster } from "./harness/cluster.ts";
+import { RaftCluster } from "./harness/cluster.ts";
 
 Deno.test("RaftNode votes once in a term, even if it crashes before responding", () => {
   const subject = member({ term: 1 });
@@ -81,7 +81,7 @@ Deno.test("RaftNode does not change term or vote for a pre-vote", () => {
 
 Deno.test("RaftNode sends its higher term to a pre-candidate with a longer log", () => {
   // Member 2 has the longer log, member 1 the higher term, and member 3 is down.
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(2);
   cluster.isolate(1);
   cluster.propose("a");
@@ -96,7 +96,7 @@ Deno.test("RaftNode sends its higher term to a pre-candidate with a longer log",
 });
 
 Deno.test("RaftNode as pre-candidate forgets its leader and can vote for others", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.member(1).crash();
   cluster.member(3).node.campaign();
@@ -108,7 +108,7 @@ Deno.test("RaftNode as pre-candidate forgets its leader and can vote for others"
 
 Deno.test("RaftNode with pre-vote interoperates with members without it", () => {
   for (const withPreVote of [[1], [1, 2]]) {
-    const cluster = new TestCluster(configurationOf([]));
+    const cluster = new RaftCluster(configurationOf([]));
     const voters = configurationOf([1n, 2n, 3n]);
     for (const id of [1, 2, 3]) {
       cluster.add(BigInt(id), voters, { preVote: withPreVote.includes(id), electionTicks: 10 });
@@ -129,7 +129,7 @@ Deno.test("RaftNode with pre-vote interoperates with members without it", () => 
 });
 
 Deno.test("RaftNode keeps one leader while two followers cannot reach each other", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.lost = ({ from, to }) => from !== 1n && to !== 1n;
   cluster.tick(100);
@@ -137,7 +137,7 @@ Deno.test("RaftNode keeps one leader while two followers cannot reach each other
 });
 
 Deno.test("RaftNode keeps one leader when it is cut off from one of two followers", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.lost = ({ from, to }) => from + to === 3n;
   cluster.tick(100);
@@ -145,7 +145,7 @@ Deno.test("RaftNode keeps one leader when it is cut off from one of two follower
 });
 
 Deno.test("RaftNode is not deposed by a flapping member", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   for (let round = 0; round < 5; round++) {
     cluster.isolate(3);
@@ -159,7 +159,7 @@ Deno.test("RaftNode is not deposed by a flapping member", () => {
 });
 
 Deno.test("RaftNode elects a successor within a heartbeat when the leader's process exits", () => {
-  const cluster = new TestCluster(5, { heartbeatTicks: 2, electionTicks: 20 });
+  const cluster = new RaftCluster(5, { heartbeatTicks: 2, electionTicks: 20 });
   cluster.elect(3);
   cluster.tick(5);
   cluster.member(3).crash();
@@ -171,7 +171,7 @@ Deno.test("RaftNode elects a successor within a heartbeat when the leader's proc
 });
 
 Deno.test("RaftNode elects the second voter in turn when the first has a stale log", () => {
-  const cluster = new TestCluster(3, { heartbeatTicks: 2, electionTicks: 20 });
+  const cluster = new RaftCluster(3, { heartbeatTicks: 2, electionTicks: 20 });
   cluster.elect(3);
   cluster.isolate(1);
   cluster.propose("the first does not hear of this");
@@ -183,7 +183,7 @@ Deno.test("RaftNode elects the second voter in turn when the first has a stale l
 });
 
 Deno.test("RaftNode splits no vote when two survivors time out at once", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(3);
   cluster.member(3).crash();
   for (const id of [1, 2]) cluster.member(id).node.campaign();
@@ -192,7 +192,7 @@ Deno.test("RaftNode splits no vote when two survivors time out at once", () => {
 });
 
 Deno.test("RaftNode does not give way to a simultaneous rival that reaches no quorum", () => {
-  const cluster = new TestCluster(5);
+  const cluster = new RaftCluster(5);
   cluster.elect(5);
   for (const id of [4, 5]) cluster.member(id).crash();
   cluster.lost = ({ from, to }) => from !== 3n && to !== 3n;
@@ -202,7 +202,7 @@ Deno.test("RaftNode does not give way to a simultaneous rival that reaches no qu
 });
 
 Deno.test("RaftNode wins beside a simultaneous rival that cannot store its vote", () => {
-  const cluster = new TestCluster(5);
+  const cluster = new RaftCluster(5);
   cluster.elect(5);
   cluster.member(5).crash();
   for (const id of [3, 4]) cluster.member(id).node.reportGone(5n);
@@ -213,7 +213,7 @@ Deno.test("RaftNode wins beside a simultaneous rival that cannot store its vote"
 });
 
 Deno.test("RaftNode does not give way to a simultaneous campaign with a stale log", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(3);
   cluster.isolate(1);
   cluster.propose("the first does not hear of this");
@@ -225,7 +225,7 @@ Deno.test("RaftNode does not give way to a simultaneous campaign with a stale lo
 });
 
 Deno.test("RaftNode keeps a leader that a minority reports as gone", () => {
-  const cluster = new TestCluster(3, { heartbeatTicks: 2, electionTicks: 20 });
+  const cluster = new RaftCluster(3, { heartbeatTicks: 2, electionTicks: 20 });
   cluster.elect(3);
   for (let i = 0; i < 100; i++) {
     cluster.member(1 + i % 2).node.reportGone(3n);
@@ -235,7 +235,7 @@ Deno.test("RaftNode keeps a leader that a minority reports as gone", () => {
 });
 
 Deno.test("RaftNode ignores reportGone() with lease reads", () => {
-  const cluster = new TestCluster(3, { readMode: "lease", electionTicks: 20 });
+  const cluster = new RaftCluster(3, { readMode: "lease", electionTicks: 20 });
   cluster.elect(3);
   cluster.isolate(3);
   for (const id of [1, 2]) cluster.member(id).node.reportGone(3n);
@@ -284,7 +284,7 @@ Deno.test("RaftNode drops misaddressed messages, its own, and responses from non
 });
 
 Deno.test("RaftNode as leader steps down when it does not hear from a majority", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.isolate(1);
   for (let tick = 0; tick < 11; tick++) cluster.member(1).node.tick();

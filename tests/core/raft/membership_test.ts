@@ -15,28 +15,28 @@ import {
   member,
   only,
 } from "./harness/builders.ts";
-import { command, TestCluster } from "./harness/cluster.ts";
+import { command, RaftCluster } from "./harness/cluster.ts";
 
 const addVoter = (id: number): MemberChange => ({ kind: "addVoter", id: BigInt(id) });
 const addLearner = (id: number): MemberChange => ({ kind: "addLearner", id: BigInt(id) });
 const remove = (id: number): MemberChange => ({ kind: "remove", id: BigInt(id) });
 
 /** Three voters led by member 1, and spare members 4 and 5 that are not in the configuration. */
-function cluster(): TestCluster {
-  const subject = new TestCluster(3);
+function cluster(): RaftCluster {
+  const subject = new RaftCluster(3);
   for (const id of [4n, 5n]) subject.add(id, configurationOf([1n, 2n, 3n]));
   subject.elect(1);
   return subject;
 }
 
-function propose(subject: TestCluster, ...changes: MemberChange[]): string {
+function propose(subject: RaftCluster, ...changes: MemberChange[]): string {
   assert(subject.leader !== undefined);
   const result = subject.leader.node.proposeConfiguration(change(changes));
   subject.settle();
   return result;
 }
 
-function voters(subject: TestCluster, id = 1): string {
+function voters(subject: RaftCluster, id = 1): string {
   const { voters, outgoing, learners } = subject.member(id).node.configuration;
   const parts = [voters.join(" ")];
   if (outgoing.length > 0) parts.push(`from ${outgoing.join(" ")}`);
@@ -207,7 +207,7 @@ Deno.test("RaftNode in a joint configuration needs both majorities to commit", (
 
 Deno.test("RaftNode as last voter receives every entry that its removed leader accepted", () => {
   // The window is so small that most entries are still unsent when the removal is applied.
-  const subject = new TestCluster(2, { inflightMessagesMax: 2, appendBytesMax: 50 });
+  const subject = new RaftCluster(2, { inflightMessagesMax: 2, appendBytesMax: 50 });
   const { node } = subject.elect(1);
   assertEquals(node.proposeConfiguration(change([remove(1)])), "accepted");
   let accepted = 0;
@@ -259,7 +259,7 @@ Deno.test("RaftNode needs no election timeout when its removed leader goes silen
 });
 
 Deno.test("RaftNode survives the removal of the leader of two voters, with message loss", () => {
-  const subject = new TestCluster(2);
+  const subject = new RaftCluster(2);
   subject.elect(1);
   subject.leader!.node.proposeConfiguration(change([remove(1)]));
   subject.lost = ({ type, from }) => from === 1n && (type === "heartbeat" || type === "timeoutNow");
@@ -282,7 +282,7 @@ Deno.test("RaftNode rejects a change that would lose the quorum while a voter is
 });
 
 Deno.test("RaftNode as sole voter can add a second voter", () => {
-  const subject = new TestCluster(1);
+  const subject = new RaftCluster(1);
   subject.add(2n, configurationOf([1n]));
   subject.elect(1);
   assertEquals(propose(subject, addVoter(2)), "accepted");
@@ -342,7 +342,7 @@ Deno.test("RaftNode does not count learners toward a quorum", () => {
 });
 
 Deno.test("RaftNode recovers when a sole voter crashes while adding a second", () => {
-  const cluster = new TestCluster({ ...configurationOf([1n]), learners: [2n] });
+  const cluster = new RaftCluster({ ...configurationOf([1n]), learners: [2n] });
   const { node, disk } = cluster.elect(1);
   const leader = cluster.member(1);
   leader.slowDisk = true;

@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
-import { TestCluster } from "./harness/cluster.ts";
+import { RaftCluster } from "./harness/cluster.ts";
 
 Deno.test("RaftNode elects a leader and replicates", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.tick(20);
   assert(cluster.leader !== undefined);
   cluster.propose("a", "b");
@@ -11,7 +11,7 @@ Deno.test("RaftNode elects a leader and replicates", () => {
 });
 
 Deno.test("RaftNode as sole voter leads and commits alone", () => {
-  const cluster = new TestCluster(1);
+  const cluster = new RaftCluster(1);
   cluster.tick(20);
   cluster.propose("a");
   assertEquals(cluster.applied(1), ["a"]);
@@ -21,7 +21,7 @@ Deno.test("RaftNode as sole voter leads and commits alone", () => {
 });
 
 Deno.test("RaftNode replaces a crashed leader and keeps committed entries", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.propose("a");
   cluster.member(1).crash();
@@ -34,7 +34,7 @@ Deno.test("RaftNode replaces a crashed leader and keeps committed entries", () =
 });
 
 Deno.test("RaftNode catches a follower up by snapshot when its entries are compacted", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.isolate(3);
   cluster.propose("a", "b", "c");
@@ -51,7 +51,7 @@ Deno.test("RaftNode catches a follower up by snapshot when its entries are compa
 });
 
 Deno.test("RaftNode.readIndex() confirms all reads of a turn with one round", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.propose("a");
   const { node } = cluster.member(1);

@@ -17,7 +17,7 @@ import {
   vote,
   voteResponse,
 } from "./harness/builders.ts";
-import { command, TestCluster } from "./harness/cluster.ts";
+import { command, RaftCluster } from "./harness/cluster.ts";
 import type { TestMember, TestOptions } from "./harness/member.ts";
 
 const PAPER: TestOptions = { preVote: false, checkQuorum: false };
@@ -189,7 +189,7 @@ Deno.test("Raft §5.2: election timeouts are random between one and two times th
 Deno.test("Raft §5.2: random timeouts make split votes rare", () => {
   let splits = 0;
   for (let seed = 1; seed <= 100; seed++) {
-    const cluster = new TestCluster(5, { ...PAPER, electionTicks: 20, seed });
+    const cluster = new RaftCluster(5, { ...PAPER, electionTicks: 20, seed });
     for (let tick = 0; cluster.leader === undefined; tick++) {
       assertLess(tick, 400, "no leader");
       cluster.tick();
@@ -229,7 +229,7 @@ Deno.test("Raft §5.3: an entry is committed once a majority has it, and only th
     [5, [4, 5], true],
   ];
   for (const [size, responses, committed] of rows) {
-    const cluster = new TestCluster(size, PAPER);
+    const cluster = new RaftCluster(size, PAPER);
     const subject = cluster.elect(1);
     subject.node.propose([command("x")]);
     subject.run();
@@ -282,7 +282,7 @@ Deno.test("Raft §5.3: a leader makes its followers' logs duplicates of its own 
     [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
   ];
   for (const terms of followers) {
-    const cluster = new TestCluster(3, PAPER);
+    const cluster = new RaftCluster(3, PAPER);
     const [a, b] = [member({ terms: leaderTerms, term: 7 }), member({ terms, term: 7 })];
     cluster.member(1).disk.entries = a.disk.entries;
     cluster.member(2).disk.entries = b.disk.entries;
@@ -340,7 +340,7 @@ Deno.test("Raft §5.5: requests are idempotent", () => {
 });
 
 Deno.test("Raft §7: a follower that needs compacted entries gets a snapshot, which replaces its log", () => {
-  const cluster = new TestCluster(3, PAPER);
+  const cluster = new RaftCluster(3, PAPER);
   cluster.elect(1);
   cluster.isolate(3);
   cluster.propose("a", "b");

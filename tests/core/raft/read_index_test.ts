@@ -16,7 +16,7 @@ import {
   only,
   voteResponse,
 } from "./harness/builders.ts";
-import { command, TestCluster } from "./harness/cluster.ts";
+import { command, RaftCluster } from "./harness/cluster.ts";
 import type { TestMember, TestOptions } from "./harness/member.ts";
 
 /** A leader of term 1 that has committed its first entry. */
@@ -103,7 +103,7 @@ Deno.test("RaftNode.readIndex() needs a majority of voters, not learners", () =>
 });
 
 Deno.test("RaftNode.readIndex() never completes on a deposed leader", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.isolate(1);
   cluster.member(1).node.readIndex(1);
@@ -122,7 +122,7 @@ Deno.test("RaftNode.readIndex() never completes on a deposed leader", () => {
 });
 
 Deno.test("RaftNode.readIndex() retries a lost round with the next heartbeat", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.lost = ({ type }) => type === "heartbeat";
   cluster.member(1).node.readIndex(1);
@@ -134,7 +134,7 @@ Deno.test("RaftNode.readIndex() retries a lost round with the next heartbeat", (
 });
 
 Deno.test("RaftNode.readIndex() of followers and learners goes through the leader", () => {
-  const cluster = new TestCluster({ ...configurationOf([1n, 2n]), learners: [3n] });
+  const cluster = new RaftCluster({ ...configurationOf([1n, 2n]), learners: [3n] });
   cluster.elect(1);
   cluster.propose("a");
   for (const id of [2, 3]) assertEquals(cluster.member(id).node.readIndex(10 + id), "accepted");

@@ -13,7 +13,7 @@ import {
   only,
   voteResponse,
 } from "./harness/builders.ts";
-import { command, TestCluster } from "./harness/cluster.ts";
+import { command, RaftCluster } from "./harness/cluster.ts";
 import type { TestMember, TestOptions } from "./harness/member.ts";
 
 /** A leader of three voters whose followers are up to date. */
@@ -63,7 +63,7 @@ Deno.test("RaftNode as leader caps a heartbeat's commit index at the follower's 
 });
 
 Deno.test("RaftNode as follower acknowledges an append for a compacted prefix", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.propose("a", "b");
   cluster.tick();
@@ -93,7 +93,7 @@ Deno.test("RaftNode finds the end of a long divergence with few probes", () => {
     [[1, ...Array(300).fill(4)], [1, 2, 3]],
   ];
   for (const [mine, theirs] of cases) {
-    const cluster = new TestCluster(3);
+    const cluster = new RaftCluster(3);
     for (const [id, terms] of [[1, mine], [2, theirs]] as const) {
       const { disk } = cluster.member(id);
       disk.entries = entries(1, ...terms);
@@ -143,7 +143,7 @@ Deno.test("RaftNode as leader resets the window when a follower returns to probe
 });
 
 Deno.test("RaftNode recovers a follower whose messages were all lost", () => {
-  const cluster = new TestCluster(3, { inflightMessagesMax: 2, appendBytesMax: 1 });
+  const cluster = new RaftCluster(3, { inflightMessagesMax: 2, appendBytesMax: 1 });
   cluster.elect(1);
   cluster.lost = ({ type, to }) => type === "append" && to === 3n;
   cluster.propose("a", "b", "c", "d");
@@ -177,7 +177,7 @@ Deno.test("RaftNode as leader keeps next above match for any responses", () => {
 });
 
 Deno.test("RaftNode tolerates duplicated and reordered messages of every type", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   const seen: Message[] = [];
   cluster.lost = (message) => {
     seen.push(message);
@@ -204,7 +204,7 @@ Deno.test("RaftNode tolerates duplicated and reordered messages of every type", 
 Deno.test("RaftNode as leader does not amplify duplicated and reordered messages", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const prng = new SeededPrng(seed);
-    const cluster = new TestCluster(3, { appendBytesMax: 1, heartbeatTicks: 4, electionTicks: 40 });
+    const cluster = new RaftCluster(3, { appendBytesMax: 1, heartbeatTicks: 4, electionTicks: 40 });
     const leader = cluster.elect(1);
     leader.node.propose(Array.from({ length: 100 }, () => command("x")));
     cluster.run();

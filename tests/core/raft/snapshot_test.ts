@@ -12,7 +12,7 @@ import {
   snapshot,
   vote,
 } from "./harness/builders.ts";
-import { TestCluster } from "./harness/cluster.ts";
+import { RaftCluster } from "./harness/cluster.ts";
 import type { TestMember } from "./harness/member.ts";
 
 /** A leader that has compacted its log through index 4, and whose follower 3 has an empty log. */
@@ -205,7 +205,7 @@ Deno.test("RaftNode appends entries after a snapshot that is being written", () 
 });
 
 Deno.test("RaftNode serves a slightly lagging follower from entries kept before its snapshot", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.isolate(3);
   cluster.propose("a", "b", "c");

@@ -12,10 +12,10 @@ import {
   member,
   only,
 } from "./harness/builders.ts";
-import { command, TestCluster } from "./harness/cluster.ts";
+import { command, RaftCluster } from "./harness/cluster.ts";
 
 Deno.test("RaftNode.transferLeadership() makes an up-to-date voter leader at once", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.propose("a");
   assertEquals(cluster.leader!.node.transferLeadership(3n), "started");
@@ -27,7 +27,7 @@ Deno.test("RaftNode.transferLeadership() makes an up-to-date voter leader at onc
 });
 
 Deno.test("RaftNode.transferLeadership() waits until the voter has the whole log", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.isolate(3);
   cluster.propose("a", "b");
@@ -60,7 +60,7 @@ Deno.test("RaftNode rejects proposals during a transfer and accepts them after i
 });
 
 Deno.test("RaftNode.transferLeadership() can switch to another target", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   cluster.member(2).crash();
   cluster.leader!.node.transferLeadership(2n);
@@ -71,7 +71,7 @@ Deno.test("RaftNode.transferLeadership() can switch to another target", () => {
 });
 
 Deno.test("RaftNode.transferLeadership() requires a leader and a voter as target", () => {
-  const cluster = new TestCluster({ ...configurationOf([1n, 2n]), learners: [3n] });
+  const cluster = new RaftCluster({ ...configurationOf([1n, 2n]), learners: [3n] });
   cluster.elect(1);
   const { node } = cluster.leader!;
   assertEquals(node.transferLeadership(1n), "alreadyLeader");
@@ -81,7 +81,7 @@ Deno.test("RaftNode.transferLeadership() requires a leader and a voter as target
 });
 
 Deno.test("RaftNode abandons a transfer when the transferee is removed", () => {
-  const cluster = new TestCluster(3);
+  const cluster = new RaftCluster(3);
   cluster.elect(1);
   const { node } = cluster.leader!;
   node.proposeConfiguration(change([{ kind: "remove", id: 3n }]));
@@ -145,7 +145,7 @@ Deno.test("RaftNode accepts timeoutNow only from its current leader", () => {
 });
 
 Deno.test("RaftNode transfers leadership to an active voter when its disk stalls", () => {
-  const cluster = new TestCluster(5);
+  const cluster = new RaftCluster(5);
   cluster.elect(1);
   cluster.member(1).slowDisk = true;
   cluster.propose("a");

@@ -22,7 +22,7 @@ export function text(entry: Entry): string {
  * A cluster whose time and message delivery the test controls. It checks the properties of Raft's
  * figure 3 after every step.
  */
-export class TestCluster {
+export class RaftCluster {
   readonly members: Map<MemberId, TestMember> = new Map();
   /** Messages in flight, oldest first. */
   messages: Message[] = [];

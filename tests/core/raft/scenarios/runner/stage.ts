@@ -1,18 +1,18 @@
 import { assert } from "@std/assert";
 import { configurationOf } from "../../../../../src/core/raft/configuration.ts";
 import type { Message } from "../../../../../src/core/raft/message.ts";
-import { TestCluster } from "../../harness/cluster.ts";
+import { RaftCluster } from "../../harness/cluster.ts";
 import type { TestMember, TestOptions } from "../../harness/member.ts";
 import { describeMessage, describeReady, describeWrite } from "./describe.ts";
 
 /** The members of a scenario and the trace of their actions. */
 export class Stage {
-  #cluster: TestCluster | null = null;
+  #cluster: RaftCluster | null = null;
   #lines: string[] = [];
   /** Members that are cut off from the others. */
   #cut = new Set<bigint>();
 
-  get cluster(): TestCluster {
+  get cluster(): RaftCluster {
     assert(this.#cluster !== null, "A scenario must begin with the cluster command");
     return this.#cluster;
   }
@@ -24,7 +24,7 @@ export class Stage {
       ...configurationOf(ids.slice(0, voters)),
       learners: ids.slice(voters, voters + learners),
     };
-    this.#cluster = new TestCluster(initial, options);
+    this.#cluster = new RaftCluster(initial, options);
     for (const id of ids.slice(voters + learners)) this.#cluster.add(id, initial);
     for (const member of this.#cluster.members.values()) this.#watch(member);
     this.#cluster.lost = (message) => {
