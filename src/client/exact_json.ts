@@ -8,7 +8,7 @@ const MAY_ROUND = /[\d.]{16}|\d[eE][+-]?\d{3}/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
 /** A number that JavaScript rounds, such as a 64-bit ID. JSON writes it with its own digits. */
-export class ExactNumber {
+class ExactNumber {
   readonly #digits: string;
 
   constructor(digits: string) {

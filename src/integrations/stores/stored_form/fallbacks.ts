@@ -114,6 +114,7 @@ function alteredIn(origin: Origin, holder?: Origin): Altered[] {
 
 /** Whether a leaf shows its stored value in another type or letter case. */
 function isRespelled({ stored, shown }: Origin): boolean {
+  // deno-lint-ignore kvorum/simulated -- this reads no clock
   if (shown instanceof Date) return +new Date(stored as string ?? NaN) === +shown;
   if (typeof shown !== "number") return isSameSpelling(stored, shown);
   const text = typeof stored === "string" ? stored.trim() : JSON.stringify(stored);
