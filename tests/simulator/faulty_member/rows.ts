@@ -206,6 +206,8 @@ export const CONTROL_ROWS: Readonly<Record<string, Row>> = {
   "all: 1.8 s per fsync, Deno KV": onDenoKv({
     fault: (_, cluster) => cluster.nodes.forEach((node) => slowDisk(node, cluster, 1_800)),
   }),
+  // A member applies only what it has synced. Outside the quorum, it may first finish a sync and
+  // then need another, so one read can miss its deadline of 2 s.
   "all: 1 s per fsync": {
     fault: (_, cluster) => cluster.nodes.forEach((node) => slowDisk(node, cluster, 1_000)),
   },

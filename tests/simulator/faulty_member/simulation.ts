@@ -12,14 +12,20 @@ import { CALL_INTERVAL_MS } from "./workload.ts";
 const SWEPT_ROWS = Object.entries({ ...FAULT_ROWS, ...CONTROL_ROWS });
 
 /** What docs/operate/guarantees.md promises for a row. */
-function promiseFor(name: string, { burst, usesFetch }: Row): Partial<Cells> {
+function promiseFor(name: string, row: Row): Partial<Cells> {
+  const { burst, usesFetch } = row;
   // A leader whose own disk stalls hands over its office, even if the others are no faster.
   if (name in CONTROL_ROWS) return burst ? { elections: 0 } : {};
   const bounds = { failed: 0, lost10: 0, ...name.startsWith("follower") && { elections: 0 } };
+  // A client needs 4.1 s to notice a silent member. Its login and its write then each need a
+  // quorum, which takes up to three round trips of 150 ms.
+  const isFarLogin = row.memberCount === 5 && row.link === LINKS.ocean && row.hasLogins &&
+    /machine dead|frozen/.test(name);
+  const response = isFarLogin ? 5_500 : 5_000;
   // The reader waits for nothing in two pauses: after its last success, and before the next one,
   // when its client may already have moved.
-  const read = 2 * CALL_INTERVAL_MS + 5_000;
-  return usesFetch ? bounds : { ...bounds, response: 5_000, read, event: 5_000 };
+  const read = 2 * CALL_INTERVAL_MS + response;
+  return usesFetch ? bounds : { ...bounds, response, read, event: 5_000 };
 }
 
 /** Consecutive seeds cover all rows. */
