@@ -5,8 +5,6 @@
  * deno task bench backups [--megabytes 10,100] [--rounds N]
  *
  * Needs `weed`, which is SeaweedFS.
- *
- * A backup to a bucket uses portable hashes, whereas one to a directory uses the runtime's.
  */
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import type * as Bucket from "@kvorum/kvorum/backups/bucket";

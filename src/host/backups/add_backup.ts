@@ -6,6 +6,7 @@ import {
   readSnapshotIdentity,
   SNAPSHOT_IDENTITY_BYTES,
 } from "../../core/state_machine/snapshot_file.ts";
+import { createSha256 } from "../../platform/hashes.ts";
 import { peek } from "../../platform/peek.ts";
 import type { History } from "../../proto/history.ts";
 import type { Cipher } from "./age.ts";
@@ -62,7 +63,7 @@ export async function addBackup(
   const earlier = await destination.list();
   const checked = checkedSnapshot(
     snapshot,
-    destination.createSha256(),
+    createSha256(),
     options.onProgress ?? (() => {}),
   );
   const { file, byteLength, deleted } = await write(destination, checked, earlier, options)
@@ -83,9 +84,9 @@ async function write(
   const { encrypt, spool, inspect } = options;
   const { start, chunks } = await peek(snapshot, SNAPSHOT_IDENTITY_BYTES);
   const facts = factsOf(start, earlier, options);
-  const written = new Digest(destination.createSha256());
+  const written = new Digest(createSha256());
   const verify = async (stored: FileContent) => {
-    const read = new Digest(destination.createSha256());
+    const read = new Digest(createSha256());
     const chunks = read.measure(stored.chunks);
     if (inspect !== undefined) await inspect({ ...stored, chunks });
     else for await (const _ of chunks);

@@ -3,6 +3,7 @@ import { INTERNAL_CONTEXT } from "../../api/call_context.ts";
 import { backupHistoryOf } from "../../api/services/maintenance_service.ts";
 import { snapshotMessages } from "../../api/services/snapshot_messages.ts";
 import type { Clock } from "../../base/clock.ts";
+import { createSha256 } from "../../platform/hashes.ts";
 import { addBackup, type Spooled } from "./add_backup.ts";
 import type { Cipher } from "./age.ts";
 import { type BackupFile, isFuture } from "./backup_file.ts";
@@ -163,7 +164,7 @@ export class BackupAttempts {
 
   async #add(destination: Destination, traits: DestinationTraits): Promise<BackupFile> {
     const { backend, spool, onSaved } = this.#host;
-    const added = await addBackup(destination, this.#snapshot(destination), {
+    const added = await addBackup(destination, this.#snapshot(), {
       retention: { ...DEFAULT_RETENTION, intervalMs: this.#settings.intervalMs },
       writer: "automatic",
       history: () => backupHistoryOf(backend),
@@ -189,7 +190,7 @@ export class BackupAttempts {
   }
 
   /** A snapshot with every write that was acknowledged before its first read. */
-  async *#snapshot({ createSha256 }: Destination): AsyncGenerator<Uint8Array> {
+  async *#snapshot(): AsyncGenerator<Uint8Array> {
     const { backend, onBackup } = this.#host;
     const { signal, report } = this.#owner;
     await backend.linearize({ signal });

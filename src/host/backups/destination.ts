@@ -1,5 +1,4 @@
 /** What backups need of a directory or a bucket. */
-import type { StreamingHash } from "../../base/sha256.ts";
 import type { BackupFacts, BackupFile } from "./backup_file.ts";
 import type { FileContent } from "./file_content.ts";
 import type { StoreSize } from "./store_size.ts";
@@ -9,8 +8,6 @@ export const PROBE_NAME = "kvorum.probe";
 
 /** A place for backups, which other processes and clusters may share. */
 export interface Destination extends Disposable {
-  /** Starts a hash. A server's own is several times faster than the portable one. */
-  readonly createSha256: () => StreamingHash;
   /** The path or URL of a file, as the commands accept it. */
   locationOf(name: string): string;
   /** Rejects unless this process can write a file. A missing directory is created. */

@@ -5,7 +5,7 @@ import { sleep } from "../../base/sleep.ts";
 import type { PagedBackup } from "../../core/state_machine/paged/paged_backup.ts";
 import type { PagedMachine } from "../../core/state_machine/paged/paged_machine.ts";
 import type { SnapshotOrigin } from "../../core/state_machine/snapshot_file.ts";
-import { createSha256 } from "../../platform/sha256.ts";
+import { createSha256 } from "../../platform/hashes.ts";
 import { forCaller } from "./caller_error.ts";
 
 /** Other tasks run after this many records or keys. */

@@ -2,7 +2,7 @@
 import { concatBytes, EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/error_message.ts";
 import { SHA256_BYTES } from "../../../base/sha256.ts";
-import { createSha256 } from "../../../platform/sha256.ts";
+import { createSha256 } from "../../../platform/hashes.ts";
 import { StoreDataError } from "../errors.ts";
 
 /** The content of a backup: all of it, or its chunks in order. */

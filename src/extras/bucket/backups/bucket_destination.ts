@@ -4,9 +4,6 @@
  * backup aborts the upload of a process that died. Where a lock keeps the marker, a second one,
  * `NAME.verified`, overrides it.
  */
-import { md5 } from "@noble/hashes/legacy.js";
-import type { StreamingHash } from "../../../base/sha256.ts";
-import { createSha256 } from "../../../platform/sha256.ts";
 import { DatabaseRejectedError } from "../../../backend/serverless/errors.ts";
 import { reasonOf } from "../../../base/command_error.ts";
 import { decodeUtf8, encodeUtf8 } from "../../../base/utf8.ts";
@@ -39,26 +36,18 @@ const OVERRIDE = ".verified";
 /** The start of every backup's name. The bucket may hold many other objects. */
 const NAME_START = "kvorum-";
 
-/** The hashes of an upload. */
-export interface Hashes {
-  readonly createSha256: () => StreamingHash;
-  readonly md5: (bytes: Uint8Array) => Uint8Array;
-}
-
-/** Opens a destination on a server with S3's API. The command passes its runtime's hashes. */
+/** Opens a destination on a server with S3's API. */
 export function s3Destination(
   url: string,
   settings: S3Settings,
   signal: AbortSignal,
-  hashes: Hashes = { createSha256, md5 },
 ): Destination {
-  const objects = new S3LargeObjects(settings, hashes.md5);
-  return new BucketDestination(url, new S3Bucket(settings, ""), objects, signal, hashes);
+  const objects = new S3LargeObjects(settings);
+  return new BucketDestination(url, new S3Bucket(settings, ""), objects, signal);
 }
 
 /** Implements {@linkcode Destination}. */
 export class BucketDestination implements Destination {
-  readonly createSha256: () => StreamingHash;
   readonly #url: string;
   /** For the requests that `#transfers` retries. */
   readonly #plain: Bucket;
@@ -76,9 +65,7 @@ export class BucketDestination implements Destination {
     bucket: Bucket,
     objects: LargeObjects,
     signal: AbortSignal,
-    hashes: Pick<Hashes, "createSha256"> = { createSha256 },
   ) {
-    this.createSha256 = hashes.createSha256;
     this.#url = url;
     this.#plain = bucket;
     this.#bucket = new RetryingBucket({ bucket, clock, prng });

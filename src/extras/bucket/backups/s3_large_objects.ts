@@ -1,4 +1,5 @@
 import { decodeUtf8, encodeUtf8 } from "../../../base/utf8.ts";
+import { md5 } from "../../../platform/hashes.ts";
 import { encodeBase64 } from "../../../proto/base64.ts";
 import { S3Connection, type S3Request, type S3Response } from "../s3_connection.ts";
 import { elementOf, errorOf } from "../s3_errors.ts";
@@ -12,10 +13,8 @@ const PART_MS_MAX = 180_000;
 export class S3LargeObjects implements LargeObjects {
   readonly #settings: S3Settings;
   readonly #connection: S3Connection;
-  readonly #md5: (bytes: Uint8Array) => Uint8Array;
 
-  constructor(settings: S3Settings, md5: (bytes: Uint8Array) => Uint8Array) {
-    this.#md5 = md5;
+  constructor(settings: S3Settings) {
     this.#settings = settings;
     this.#connection = new S3Connection(settings);
   }
@@ -38,7 +37,7 @@ export class S3LargeObjects implements LargeObjects {
       method: "PUT",
       path: `${pathOf(upload)}&partNumber=${number}`,
       // Object Lock requires a checksum.
-      headers: { "content-md5": encodeBase64(this.#md5(body)) },
+      headers: { "content-md5": encodeBase64(md5(body)) },
       body,
       signal,
       responseMsMax: PART_MS_MAX,

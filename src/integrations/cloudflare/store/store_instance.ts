@@ -9,7 +9,7 @@ import type { SqlDatabase } from "../../../backend/serverless/adapters/sql_datab
 import type { StoreEvent } from "../../../backend/serverless/events.ts";
 import { SharedLog, type SharedLogOptions } from "../../../backend/serverless/shared_log.ts";
 import type { Clock } from "../../../base/clock.ts";
-import { createSha256 } from "../../../platform/sha256.ts";
+import { createSha256 } from "../../../platform/hashes.ts";
 import { forCaller } from "../../../host/serverless/caller_error.ts";
 import { applyRootPassword } from "../../../host/serverless/root_user.ts";
 import { type ObjectOptions, storeOptionsOf } from "../options.ts";

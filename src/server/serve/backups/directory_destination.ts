@@ -1,8 +1,6 @@
 /** Backups in a directory. A file gets its name by a rename, once it is verified. */
-import { createHash } from "node:crypto";
 import { readdir, rm, stat, writeFile } from "node:fs/promises";
 import { formatBytes } from "../../../base/format_bytes.ts";
-import type { StreamingHash } from "../../../base/sha256.ts";
 import {
   type BackupFacts,
   type BackupFile,
@@ -40,7 +38,6 @@ export interface DirectoryOptions {
 
 /** Implements {@linkcode Destination}. */
 export class DirectoryDestination implements Destination {
-  readonly createSha256 = (): StreamingHash => createHash("sha256");
   readonly #path: string;
   readonly #options: DirectoryOptions;
 

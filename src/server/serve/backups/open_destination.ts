@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { CommandError } from "../../../base/command_error.ts";
 import type { Destination } from "../../../host/backups/destination.ts";
 import { DirectoryDestination } from "./directory_destination.ts";
@@ -29,8 +28,5 @@ export async function openDestination(location: string, signal: AbortSignal): Pr
   }
   const { s3Destination } = await import("../../../extras/bucket/backups/bucket_destination.ts");
   const { bucketSettings } = await import("../data/backend_bucket.ts");
-  return s3Destination(location, await bucketSettings(location), signal, {
-    createSha256: () => createHash("sha256"),
-    md5: (bytes) => createHash("md5").update(bytes).digest(),
-  });
+  return s3Destination(location, await bucketSettings(location), signal);
 }

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { createSha256 } from "../../../platform/hashes.ts";
 import { Audit } from "../../../api/audit.ts";
 import { BodyIntake } from "../../../api/gateway/body_intake.ts";
 import { createGrpcHandlers, type GrpcLookup } from "../../../api/grpc/handlers.ts";
@@ -119,7 +119,7 @@ export function clientHandlers(
     isStrict: options.isStrict,
     progressIntervalMs: clientPort.progressIntervalMs,
     passwordLengthMin: clientPort.logins.passwordLengthMin,
-    createSha256: () => createHash("sha256"),
+    createSha256,
     exportToEtcd,
     intake: new BodyIntake(backend.clock, undefined, messageBytesMax),
     onInternalError: internalErrorLog(logger),
