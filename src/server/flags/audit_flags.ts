@@ -1,25 +1,17 @@
 import type { FlagValues } from "./flags.ts";
-import {
-  type Needs,
-  OWN,
-  readWrite,
-  type ServeFlag,
-  serveNumber,
-  serveText,
-} from "./serve_flag.ts";
+import { type Needs, OWN, readWrite, type ServeFlag } from "./serve_flag.ts";
 
 /** The flags of the audit log, named like those of Kubernetes. */
 export const AUDIT_FLAGS: readonly ServeFlag[] = [
-  serveText(
+  OWN.with({ needs: auditNeeds }).text(
     "audit-log-path",
-    { ...OWN, needs: auditNeeds },
     "Audit log file: records each request with its user and keys. Default: none",
   ),
-  serveNumber("audit-log-maxsize", OWN, "Size (MB) at which the audit log is rotated.", 100, {
+  OWN.number("audit-log-maxsize", "Size (MB) at which the audit log is rotated.", 100, {
     least: 1,
     most: 1_000_000,
   }),
-  serveNumber("audit-log-maxbackup", OWN, "Number of rotated audit log files to keep.", 10, {
+  OWN.number("audit-log-maxbackup", "Number of rotated audit log files to keep.", 10, {
     least: 0,
     // A log collector can keep more.
     most: 100,

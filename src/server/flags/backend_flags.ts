@@ -1,36 +1,22 @@
 import { CommandError } from "../../base/command_error.ts";
 import type { FlagValues } from "./flags.ts";
-import {
-  type Needs,
-  OWN,
-  readWrite,
-  serveBoolean,
-  serveDuration,
-  type ServeFlag,
-  serveText,
-} from "./serve_flag.ts";
+import { type Needs, OWN, OWN_GUARD, readWrite, type ServeFlag } from "./serve_flag.ts";
 import { LEVEL_FLAG, parseFeatureLevel } from "./level_flag.ts";
 import { parseInteger } from "./values.ts";
 import { type BackendTarget, backendTarget, spoolOf } from "./backend_target.ts";
 
 /** The flags that name a serverless store. */
 const LOCATION_FLAGS: readonly ServeFlag[] = [
-  serveText(
+  OWN_GUARD.with({ needs: backendNeeds }).text(
     "backend",
-    { ...OWN, needs: backendNeeds, guard: { ifEmpty: "refuse" } },
     "Database that holds the store, instead of a Raft cluster: postgres://..., " +
       "sqlite:PATH, s3://BUCKET/PREFIX, the http(s):// URL of a Deno KV database, or " +
       "file:PATH for a Deno KV file.",
   ),
-  serveText("backend-name", OWN, "Name of the store in the --backend database.", "default"),
-  serveText(
-    "backend-schema",
-    { ...OWN, guard: { ifEmpty: "refuse" } },
-    "PostgreSQL schema of the store's tables.",
-  ),
-  serveBoolean(
+  OWN.text("backend-name", "Name of the store in the --backend database.", "default"),
+  OWN_GUARD.text("backend-schema", "PostgreSQL schema of the store's tables."),
+  OWN.boolean(
     "backend-paged",
-    OWN,
     "Let a SQLite store grow larger than memory, by loading its data on demand. Only one " +
       "process can then open the file.",
   ),
@@ -40,9 +26,8 @@ const LOCATION_FLAGS: readonly ServeFlag[] = [
 export const STORE_FLAGS: readonly ServeFlag[] = [...LOCATION_FLAGS, LEVEL_FLAG];
 
 /** The option `lockClockErrorMs`, for commands that wait for locks. */
-export const LOCK_CLOCK_FLAG: ServeFlag = serveDuration(
+export const LOCK_CLOCK_FLAG: ServeFlag = OWN.duration(
   "backend-lock-clock-error",
-  OWN,
   "How wrong a wall clock may be, as the option lockClockErrorMs. A crashed holder's lock in " +
     "--backend is freed at once if its lease ended this long ago. If unset, no wall clock ends a lock.",
   "0s",
@@ -52,18 +37,12 @@ export const LOCK_CLOCK_FLAG: ServeFlag = serveDuration(
 /** The flags of `kvorum serve` that apply only to an instance of a serverless store. */
 export const BACKEND_FLAGS: readonly ServeFlag[] = [
   ...LOCATION_FLAGS,
-  serveText(
+  OWN.with({ needs: listenerNeeds }).text(
     "backend-listen-url",
-    { ...OWN, needs: listenerNeeds },
     "Direct PostgreSQL URL on which to listen for changes. Set it if --backend points to a " +
       "connection pooler, such as PgBouncer.",
   ),
-  serveText(
-    "backend-pool-size",
-    OWN,
-    "Maximum number of PostgreSQL connections that run queries.",
-    "4",
-  ),
+  OWN.text("backend-pool-size", "Maximum number of PostgreSQL connections that run queries.", "4"),
   LOCK_CLOCK_FLAG,
 ];
 

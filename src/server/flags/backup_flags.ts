@@ -2,14 +2,7 @@ import { CommandError } from "../../base/command_error.ts";
 import type { Cipher } from "../../host/backups/age.ts";
 import { type BackupPlan, planOf } from "../../host/backups/plan.ts";
 import { type FlagSpec, type FlagValues, partsOf, textFlag } from "./flags.ts";
-import {
-  type Needs,
-  OWN,
-  readWrite,
-  serveDuration,
-  type ServeFlag,
-  serveText,
-} from "./serve_flag.ts";
+import { type Needs, OWN, OWN_GUARD, readWrite, type ServeFlag } from "./serve_flag.ts";
 
 /** A flag that names the recipients of backups. It may be repeated, as in the `age` program. */
 export function recipientFlag(name: string): FlagSpec {
@@ -20,14 +13,13 @@ export function recipientFlag(name: string): FlagSpec {
 
 /** The flags of a member's own backups. */
 export const BACKUP_FLAGS: readonly ServeFlag[] = [
-  serveText(
+  OWN_GUARD.with({ needs: destinationNeeds }).text(
     "backup",
-    { ...OWN, needs: destinationNeeds, guard: { ifEmpty: "refuse" } },
     "Directory or s3://BUCKET/PREFIX for automatic backups. The newest 48 are kept, and each " +
       "day's last for 30 days. Default: none",
   ),
-  serveDuration("backup-interval", OWN, "Time between backups.", "1h", { least: 1_000 }),
-  { ...recipientFlag("backup-recipient"), ...OWN, guard: { ifEmpty: "refuse" } },
+  OWN.duration("backup-interval", "Time between backups.", "1h", { least: 1_000 }),
+  { ...recipientFlag("backup-recipient"), ...OWN_GUARD.facts },
 ];
 
 /**

@@ -1,26 +1,22 @@
 import { SITE } from "../installation.ts";
 import { CommandError } from "../../base/command_error.ts";
 import { type FlagValues, partsOf } from "./flags.ts";
-import { ETCD, OWN, type ServeFlag, serveText } from "./serve_flag.ts";
+import { ETCD, OWN, type ServeFlag } from "./serve_flag.ts";
 
 /** The flags for browser access and the dashboard. */
 export const BROWSER_FLAGS: readonly ServeFlag[] = [
-  serveText(
+  ETCD.text(
     "cors",
-    ETCD,
     "Comma-separated browser origins to allow, such as https://shop.example, https://*.example or *. Default: same origin only",
   ),
-  serveText(
+  ETCD.with({
+    guard: { ifEmpty: "warn", effect: "this setting does not restrict the Host header" },
+  }).text(
     "host-whitelist",
-    {
-      ...ETCD,
-      guard: { ifEmpty: "warn", effect: "this setting does not restrict the Host header" },
-    },
     "Comma-separated names to accept in the Host header of requests without TLS. Default: any",
   ),
-  serveText(
+  OWN.with({ needs: (value) => ({ read: [dashboardDirectory(value) ?? ""] }) }).text(
     "dashboard",
-    { ...OWN, needs: (value) => ({ read: [dashboardDirectory(value) ?? ""] }) },
     "Directory with the web dashboard to serve at /, or off to serve none. Default: the " +
       "built-in dashboard",
   ),

@@ -10,14 +10,7 @@ import {
 import type { Http2Limits } from "../../net/http2/limits.ts";
 import { CommandError } from "../../base/command_error.ts";
 import type { FlagValues } from "./flags.ts";
-import {
-  ETCD,
-  ETCD_URLS,
-  serveDuration,
-  type ServeFlag,
-  serveNumber,
-  serveText,
-} from "./serve_flag.ts";
+import { ETCD, ETCD_URLS, type ServeFlag } from "./serve_flag.ts";
 import { defaultHost, isWildcard, parseListenUrl, parseUrls } from "./listen_url.ts";
 import { LOGIN_FLAGS, type LoginSettings, parseLogins } from "./login_flags.ts";
 import { parseTrustedProxies, TRUSTED_PROXIES_FLAG } from "./trusted_proxies_flag.ts";
@@ -31,30 +24,26 @@ const PROGRESS_INTERVAL_MS_MIN = 100;
 
 /** The flags of an HTTP/2 connection. */
 export const HTTP2_FLAGS: readonly ServeFlag[] = [
-  serveNumber(
+  ETCD.number(
     "max-concurrent-streams",
-    ETCD,
     "Maximum concurrent streams per HTTP/2 connection; 0 is unlimited.",
     100_000,
     { zero: STREAMS_MAX },
   ),
-  serveDuration(
+  ETCD.duration(
     "grpc-keepalive-min-time",
-    ETCD,
     "Clients that ping more often than this are disconnected; 0 disables the check.",
     "5s",
   ),
   // Ref: grpc-go pings at most once a second, and not at all if the interval or timeout is zero.
-  serveDuration(
+  ETCD.duration(
     "grpc-keepalive-interval",
-    ETCD,
     "Idle time before the server pings a client; 0 disables pings.",
     "2h",
     { least: 1_000, zero: TIMER_MS_MAX },
   ),
-  serveDuration(
+  ETCD.duration(
     "grpc-keepalive-timeout",
-    ETCD,
     "Time to wait for the response to a ping; 0 disables the timeout.",
     "20s",
     { zero: TIMER_MS_MAX },
@@ -63,61 +52,43 @@ export const HTTP2_FLAGS: readonly ServeFlag[] = [
 
 /** The flags of the client ports. */
 export const CLIENT_PORT_FLAGS: readonly ServeFlag[] = [
-  serveText(
+  ETCD_URLS.text(
     "listen-client-urls",
-    ETCD_URLS,
     "Comma-separated URLs to listen on for clients.",
     "http://localhost:2379",
   ),
-  serveText(
+  ETCD_URLS.text(
     "advertise-client-urls",
-    ETCD_URLS,
     "URLs at which clients reach this member. Default: --listen-client-urls, unless that " +
       "is a wildcard address",
   ),
-  serveText(
+  ETCD_URLS.text(
     "listen-client-http-urls",
-    ETCD_URLS,
     "Separate URLs to listen on for HTTP and WebSocket clients. If set, " +
       "--listen-client-urls serves only gRPC.",
   ),
-  serveText(
+  ETCD_URLS.text(
     "listen-metrics-urls",
-    ETCD_URLS,
     "Additional URLs that serve /metrics, /health, /livez, /readyz and /version.",
   ),
-  serveNumber(
-    "max-request-bytes",
-    ETCD,
-    "Maximum size (bytes) of a write request.",
-    REQUEST_BYTES_MAX,
-    {
-      least: 1,
-      most: REQUEST_BYTES_LIMIT,
-      loweredBecause: DELAYS_HEARTBEATS,
-    },
-  ),
-  serveNumber(
-    "max-txn-ops",
-    ETCD,
-    "Maximum number of operations in a transaction.",
-    TXN_OPERATIONS_MAX,
-    {
-      least: 1,
-      most: TXN_OPERATIONS_LIMIT,
-      loweredBecause: DELAYS_HEARTBEATS,
-    },
-  ),
-  serveDuration(
+  ETCD.number("max-request-bytes", "Maximum size (bytes) of a write request.", REQUEST_BYTES_MAX, {
+    least: 1,
+    most: REQUEST_BYTES_LIMIT,
+    loweredBecause: DELAYS_HEARTBEATS,
+  }),
+  ETCD.number("max-txn-ops", "Maximum number of operations in a transaction.", TXN_OPERATIONS_MAX, {
+    least: 1,
+    most: TXN_OPERATIONS_LIMIT,
+    loweredBecause: DELAYS_HEARTBEATS,
+  }),
+  ETCD.duration(
     "watch-progress-notify-interval",
-    ETCD,
     "Interval between progress notifications to idle watchers. 0 selects the default.",
     "10m",
     { least: PROGRESS_INTERVAL_MS_MIN, zero: 600_000 },
   ),
-  serveDuration(
+  ETCD.duration(
     "warning-unary-request-duration",
-    ETCD,
     "Log requests that take at least this long. 0 selects the default.",
     "300ms",
     { least: 1, zero: 300 },

@@ -4,15 +4,7 @@ import { memberIdOf } from "../../backend/member/membership/member_id.ts";
 import type { ReadMode } from "../../core/raft/options.ts";
 import { CommandError } from "../../base/command_error.ts";
 import { type FlagValues, partsOf } from "./flags.ts";
-import {
-  ETCD,
-  ETCD_URLS,
-  OWN,
-  serveBoolean,
-  type ServeFlag,
-  serveNumber,
-  serveText,
-} from "./serve_flag.ts";
+import { ETCD, ETCD_URLS, OWN, type ServeFlag } from "./serve_flag.ts";
 import type { FlagNote } from "../../net/tls/settings.ts";
 import { defaultHost, isWildcard, parseListenUrl, parseUrls } from "./listen_url.ts";
 import {
@@ -33,44 +25,38 @@ const READ_MODES = { "read-index": "readIndex", lease: "lease" } as const;
 export const CLUSTER_FLAGS: readonly ServeFlag[] = [
   PEERS_FLAG,
   CLUSTER_ID_FLAG,
-  serveText(
+  ETCD_URLS.text(
     "listen-peer-urls",
-    ETCD_URLS,
     "Comma-separated URLs to listen on for peers.",
     "http://localhost:2380",
   ),
-  serveText(
+  ETCD_URLS.text(
     "initial-advertise-peer-urls",
-    ETCD_URLS,
     "URLs at which the other members reach this one. If it listens on 0.0.0.0, the default " +
       "uses the machine's address instead of localhost.",
     "http://localhost:2380",
   ),
-  serveText(
+  ETCD.with({ needs: peersIn, guard: NAMES_PEERS }).text(
     "initial-cluster",
-    { ...ETCD, needs: peersIn, guard: NAMES_PEERS },
     "Names and peer URLs of the initial members, as NAME=URL,NAME=URL. Default: this " +
       "member alone",
   ),
-  serveText(
+  ETCD.text(
     "initial-cluster-token",
-    ETCD,
     "Bootstrap token that distinguishes clusters with the same URLs.",
     "etcd-cluster",
   ),
-  serveText(
+  ETCD.text(
     "initial-cluster-state",
-    ETCD,
     "Whether this member bootstraps a cluster (new) or joins a running one (existing).",
     "new",
   ),
-  serveNumber("heartbeat-interval", ETCD, "Time (ms) between a leader's heartbeats.", 100, {
+  ETCD.number("heartbeat-interval", "Time (ms) between a leader's heartbeats.", 100, {
     least: 1,
     most: ELECTION_TIMEOUT_MS_MAX / HEARTBEATS_PER_ELECTION_MIN,
   }),
-  serveNumber(
+  ETCD.number(
     "election-timeout",
-    ETCD,
     "Time (ms) a follower waits for a heartbeat before starting an election.",
     1_000,
     {
@@ -78,25 +64,14 @@ export const CLUSTER_FLAGS: readonly ServeFlag[] = [
       most: ELECTION_TIMEOUT_MS_MAX,
     },
   ),
-  serveText(
+  OWN.text(
     "read-mode",
-    OWN,
     "How the leader confirms a linearizable read: read-index (contacts a majority) or " +
       "lease (faster, but unsafe if clocks drift or pause). Must match on all members.",
     "read-index",
   ),
-  serveNumber(
-    "max-learners",
-    ETCD,
-    "Maximum number of learners (non-voting members) in the cluster.",
-    1,
-  ),
-  serveBoolean(
-    "strict-reconfig-check",
-    ETCD,
-    "Reject membership changes that would lose quorum.",
-    true,
-  ),
+  ETCD.number("max-learners", "Maximum number of learners (non-voting members) in the cluster.", 1),
+  ETCD.boolean("strict-reconfig-check", "Reject membership changes that would lose quorum.", true),
 ];
 
 /** The parsed cluster flags. */

@@ -1,13 +1,12 @@
 import { CommandError } from "../../base/command_error.ts";
 import { LEVEL, LEVEL_FIRST } from "../../base/level.ts";
 import type { FlagValues } from "./flags.ts";
-import { OWN, type ServeFlag, serveText } from "./serve_flag.ts";
+import { OWN, type ServeFlag } from "./serve_flag.ts";
 import { parseInteger } from "./values.ts";
 
 /** The flag that pins the feature level of a cluster or a serverless store. */
-export const LEVEL_FLAG: ServeFlag = serveText(
+export const LEVEL_FLAG: ServeFlag = OWN.text(
   "feature-level",
-  OWN,
   "Pin the feature level, which decides the features that the store offers and the " +
     "releases that can run it. The store is created at or raised to this level, and no " +
     "request raises it further. By default a new store gets the newest level.",

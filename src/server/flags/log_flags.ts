@@ -1,6 +1,6 @@
 import { CommandError } from "../../base/command_error.ts";
 import { type FlagValues, partsOf } from "./flags.ts";
-import { ETCD, serveBoolean, type ServeFlag, serveText } from "./serve_flag.ts";
+import { ETCD, type ServeFlag } from "./serve_flag.ts";
 
 /** The log levels, least severe first. */
 const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
@@ -10,14 +10,13 @@ export type LogLevel = typeof LOG_LEVELS[number];
 
 /** The flags of the log. */
 export const LOG_FLAGS: readonly ServeFlag[] = [
-  serveText("log-level", ETCD, "Minimum log level: debug, info, warn or error.", "info"),
-  serveText(
+  ETCD.text("log-level", "Minimum log level: debug, info, warn or error.", "info"),
+  ETCD.with({ needs: (list) => ({ write: logFiles(list) }) }).text(
     "log-outputs",
-    { ...ETCD, needs: (list) => ({ write: logFiles(list) }) },
     "Comma-separated log targets: stderr, stdout or files.",
     "default",
   ),
-  serveBoolean("debug", ETCD, "Same as --log-level debug."),
+  ETCD.boolean("debug", "Same as --log-level debug."),
 ];
 
 /** The other levels of zap, which is etcd's logger. */

@@ -1,7 +1,7 @@
 import { TOKEN_SECONDS } from "../../api/auth/signed_tokens.ts";
 import { CommandError } from "../../base/command_error.ts";
 import type { FlagValues } from "./flags.ts";
-import { ETCD, OWN, type ServeFlag, serveNumber, serveText } from "./serve_flag.ts";
+import { ETCD, OWN, type ServeFlag } from "./serve_flag.ts";
 import { parseDurationMs } from "./values.ts";
 
 const METHODS = /^([HRPE]S(256|384|512)|EdDSA)$/;
@@ -9,16 +9,14 @@ const OPTIONS = ["sign-method", "priv-key", "pub-key", "ttl"] as const;
 
 /** The flags for tokens and passwords. */
 export const LOGIN_FLAGS: readonly ServeFlag[] = [
-  serveText(
+  ETCD.with({ needs: (value) => ({ read: keyFiles(value) }) }).text(
     "auth-token",
-    { ...ETCD, needs: (value) => ({ read: keyFiles(value) }) },
     "Type of the tokens issued at login: simple, or JWT in the form " +
       "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m.",
     "simple",
   ),
-  serveNumber(
+  ETCD.number(
     "auth-token-ttl",
-    ETCD,
     "Idle time (seconds) after which a login token of type simple expires.",
     TOKEN_SECONDS,
     {
@@ -26,7 +24,7 @@ export const LOGIN_FLAGS: readonly ServeFlag[] = [
       zero: TOKEN_SECONDS,
     },
   ),
-  serveNumber("min-password-length", OWN, "Minimum length (characters) of a new password.", 0),
+  OWN.number("min-password-length", "Minimum length (characters) of a new password.", 0),
 ];
 
 /** JSON Web Tokens, signed with the operator's key. */

@@ -3,7 +3,7 @@ import type { ClusterId } from "../../base/ids.ts";
 import type { TlsSettings } from "../../net/tls/settings.ts";
 import { parseClusterId } from "../../host/membership/peers/ids.ts";
 import { type FlagValues, type Guard, partsOf } from "./flags.ts";
-import { type Needs, OWN, type ServeFlag, serveText } from "./serve_flag.ts";
+import { type Needs, OWN, type ServeFlag } from "./serve_flag.ts";
 import { isHttps } from "./listen_url.ts";
 
 /** The guard of etcd's flags that tell a member its peers. */
@@ -13,18 +13,16 @@ export const NAMES_PEERS: Guard = {
 };
 
 /** The flag with which members manage their own membership. */
-export const PEERS_FLAG: ServeFlag = serveText(
+export const PEERS_FLAG: ServeFlag = OWN.with({ needs: peersIn, guard: { ifEmpty: "pass" } }).text(
   "peers",
-  { ...OWN, needs: peersIn, guard: { ifEmpty: "pass" } },
   "Comma-separated peer URLs of all members; give every member the same list. The " +
     "members then form a cluster automatically, admit new members, and readmit a member " +
     "that has lost its data. Requires a peer secret or peer certificates.",
 );
 
 /** Pins a member to a cluster. Why not `--cluster-id`: scripts already use `ETCD_CLUSTER_ID`. */
-export const CLUSTER_ID_FLAG: ServeFlag = serveText(
+export const CLUSTER_ID_FLAG: ServeFlag = OWN.with({ guard: { ifEmpty: "pass" } }).text(
   "expected-cluster-id",
-  { ...OWN, guard: { ifEmpty: "pass" } },
   "Hexadecimal ID of the only cluster that this member may belong to, as kvorum status shows " +
     "it. The member then never forms a cluster. Set it after the first start. Requires --peers.",
 );

@@ -1,13 +1,6 @@
 import { CommandError } from "../../base/command_error.ts";
 import { type FlagValues, type Guard, partsOf } from "./flags.ts";
-import {
-  type FlagFacts,
-  OWN,
-  readWrite,
-  serveBoolean,
-  type ServeFlag,
-  serveText,
-} from "./serve_flag.ts";
+import { OWN, OWN_GUARD, readWrite, type ServeFlag } from "./serve_flag.ts";
 import { defaultHost, unixPath } from "./listen_url.ts";
 import { dataDirectory } from "./storage_flags.ts";
 
@@ -18,27 +11,18 @@ export const SECURE_GUARD: Guard = {
   aliases: ["root-password", "root-password-file"],
 };
 
-const JOIN_FACTS: FlagFacts = {
-  ...OWN,
-  needs: (_, flags) => ({ reachesAnyHost: flags.isGiven("join") }),
-  guard: { ifEmpty: "refuse" },
-};
-
 /** The flags that set up TLS and authentication automatically. */
 export const SECURE_FLAGS: readonly ServeFlag[] = [
-  serveBoolean(
+  OWN.with({ guard: SECURE_GUARD }).boolean(
     "secure",
-    { ...OWN, guard: SECURE_GUARD },
     "Generate a CA, certificates and a root password; enable TLS and authentication.",
   ),
-  serveText(
+  OWN_GUARD.with({ needs: (_, flags) => ({ reachesAnyHost: flags.isGiven("join") }) }).text(
     "join",
-    JOIN_FACTS,
     "Join a --secure cluster with the invitation that `kvorum invite` prints.",
   ),
-  serveText(
+  OWN.with({ needs: (path) => readWrite(path) }).text(
     "secure-dir",
-    { ...OWN, needs: (path) => readWrite(path) },
     "Directory of the generated certificates and keys. Default: DATA-DIR/secure",
   ),
 ];

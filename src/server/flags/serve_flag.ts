@@ -44,33 +44,45 @@ export interface FlagFacts {
 /** A flag of `kvorum serve`. */
 export type ServeFlag = FlagSpec & FlagFacts;
 
-/** A flag of etcd that names no file or host, and guards nothing. */
-export const ETCD: FlagFacts = { origin: "etcd", needs: null, guard: null };
-/** The same for one of Kvorum's own. */
-export const OWN: FlagFacts = { ...ETCD, origin: "kvorum" };
-/** A flag of etcd that names a file to read. */
-export const ETCD_FILE: FlagFacts = { ...ETCD, needs: (path) => ({ read: [path] }) };
-/** The same for one of Kvorum's own. */
-export const OWN_FILE: FlagFacts = { ...ETCD_FILE, origin: "kvorum" };
-/** A flag of etcd that lists URLs of this member. */
-export const ETCD_URLS: FlagFacts = { ...ETCD, needs: (list) => ({ ownUrls: partsOf(list) }) };
+/** Declares flags that share their facts. Its methods are those of flags.ts, such as `textFlag`. */
+export class FlagKind {
+  readonly facts: FlagFacts;
+
+  constructor(facts: FlagFacts) {
+    this.facts = facts;
+  }
+
+  /** The kind that differs from this one in some facts. */
+  with(facts: Partial<FlagFacts>): FlagKind {
+    return new FlagKind({ ...this.facts, ...facts });
+  }
+
+  readonly text = this.#adding(textFlag);
+  readonly boolean = this.#adding(booleanFlag);
+  readonly number = this.#adding(numberFlag);
+  readonly duration = this.#adding(durationFlag);
+
+  #adding<Args extends unknown[]>(
+    declare: (...args: Args) => FlagSpec,
+  ): (...args: Args) => ServeFlag {
+    return (...args) => ({ ...declare(...args), ...this.facts });
+  }
+}
+
+/** Flags of etcd that name no file or host, and guard nothing. */
+export const ETCD: FlagKind = new FlagKind({ origin: "etcd", needs: null, guard: null });
+/** The same for Kvorum's own. */
+export const OWN: FlagKind = ETCD.with({ origin: "kvorum" });
+/** Flags of etcd that name a file to read. */
+export const ETCD_FILE: FlagKind = ETCD.with({ needs: (path) => ({ read: [path] }) });
+/** The same for Kvorum's own. */
+export const OWN_FILE: FlagKind = ETCD_FILE.with({ origin: "kvorum" });
+/** Kvorum's own flags that guard access or locate the data, and that no other flag replaces. */
+export const OWN_GUARD: FlagKind = OWN.with({ guard: { ifEmpty: "refuse" } });
+/** Flags of etcd that list URLs of this member. */
+export const ETCD_URLS: FlagKind = ETCD.with({ needs: (list) => ({ ownUrls: partsOf(list) }) });
 
 /** The needs of files or directories that the member reads and writes. */
 export function readWrite(...paths: string[]): Needs {
   return { read: paths, write: paths };
 }
-
-function withFacts<Rest extends unknown[]>(
-  declare: (name: string, ...rest: Rest) => FlagSpec,
-): (name: string, facts: FlagFacts, ...rest: Rest) => ServeFlag {
-  return (name, facts, ...rest) => ({ ...declare(name, ...rest), ...facts });
-}
-
-/** {@linkcode textFlag}, with the facts after the name. */
-export const serveText = withFacts(textFlag);
-/** {@linkcode booleanFlag}, with the facts after the name. */
-export const serveBoolean = withFacts(booleanFlag);
-/** {@linkcode numberFlag}, with the facts after the name. */
-export const serveNumber = withFacts(numberFlag);
-/** {@linkcode durationFlag}, with the facts after the name. */
-export const serveDuration = withFacts(durationFlag);

@@ -1,29 +1,27 @@
 import type { ClientPortSettings } from "./client_port_flags.ts";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
 import type { FlagValues } from "./flags.ts";
-import { type FlagFacts, OWN, OWN_FILE, type ServeFlag, serveText } from "./serve_flag.ts";
+import { OWN, OWN_FILE, type ServeFlag } from "./serve_flag.ts";
 import { parseListenUrl } from "./listen_url.ts";
 import { readBounded } from "./bounded_file.ts";
 import { decodeTextFile } from "../../platform/text_file.ts";
 
-const SECRET_FILE_FACTS: FlagFacts = {
-  ...OWN_FILE,
+const SECRET_FILE = OWN_FILE.with({
   guard: {
     ifEmpty: "refuse",
     unless: ["peer-secret", "secure", "join"],
     aliases: ["peer-secret"],
   },
-};
+});
 
 /** The flags that authenticate peers by a secret. */
 export const PEER_SECRET_FLAGS: readonly ServeFlag[] = [
-  serveText(
+  OWN.with({ guard: { ifEmpty: "refuse", unless: ["peer-secret-file", "secure", "join"] } }).text(
     "peer-secret",
-    { ...OWN, guard: { ifEmpty: "refuse", unless: ["peer-secret-file", "secure", "join"] } },
     "Secret that peers must present. Required if a peer URL is also a client URL. Prefer " +
       "$ETCD_PEER_SECRET: other users can see flags in the process list.",
   ),
-  serveText("peer-secret-file", SECRET_FILE_FACTS, "File that contains the peer secret."),
+  SECRET_FILE.text("peer-secret-file", "File that contains the peer secret."),
 ];
 
 /** Checks that only the peer port's TLS listener makes. */

@@ -3,17 +3,7 @@ import type { CompactionPolicy } from "../../backend/member/maintenance/auto_com
 import type { MaintenanceOptions } from "../../backend/member/maintenance/maintenance.ts";
 import { CommandError } from "../../base/command_error.ts";
 import type { FlagValues } from "./flags.ts";
-import {
-  ETCD,
-  type FlagFacts,
-  OWN,
-  readWrite,
-  serveBoolean,
-  serveDuration,
-  type ServeFlag,
-  serveNumber,
-  serveText,
-} from "./serve_flag.ts";
+import { ETCD, OWN, readWrite, type ServeFlag } from "./serve_flag.ts";
 import { parseDurationMs } from "./values.ts";
 
 const HOUR_MS = 3_600_000;
@@ -24,86 +14,75 @@ export const STORAGES = ["deno-kv", "file", "memory", "auto"] as const;
 export type StorageKind = typeof STORAGES[number];
 
 /** `--storage`. */
-export const STORAGE_FLAG: ServeFlag = serveText(
+export const STORAGE_FLAG: ServeFlag = OWN.text(
   "storage",
-  OWN,
   "Storage backend: file, deno-kv, or memory (lost at exit). With auto, an existing " +
     "directory keeps its backend, and a new one uses file.",
   "auto",
 );
 
-const DATA_DIR_FACTS: FlagFacts = {
-  ...ETCD,
+const DATA_DIR = ETCD.with({
   needs: (_, flags) => readWrite(dataDirectory(flags, flags.get("name"))),
   guard: {
     ifEmpty: "warn",
     effect: "the data directory is NAME.kvorum in the working directory",
     aliases: ["data", "data-path"],
   },
-};
+});
 
 /** The flags for storage, snapshots and compaction. */
 export const STORAGE_FLAGS: readonly ServeFlag[] = [
-  serveText(
+  DATA_DIR.text(
     "data-dir",
-    DATA_DIR_FACTS,
     "Path of the data directory. Default: NAME.kvorum, where NAME is --name.",
   ),
   STORAGE_FLAG,
-  serveBoolean(
+  ETCD.boolean(
     "force-new-cluster",
-    ETCD,
     "Drop all other members and continue as a new one-member cluster with this member's data. " +
       "Use it after a permanent loss of quorum. It acts once, until a start without it.",
   ),
-  serveNumber(
+  ETCD.number(
     "snapshot-count",
-    ETCD,
     "Number of Raft log entries to apply between two snapshots. 0 uses the default.",
     10_000,
     {
       zero: SNAPSHOT_ENTRIES,
     },
   ),
-  serveNumber(
+  ETCD.number(
     "snapshot-catchup-entries",
-    ETCD,
     "Number of Raft log entries to keep after a snapshot, so that slow followers can catch " +
       "up. 0 uses the default.",
     5_000,
     { zero: SNAPSHOT_CATCH_UP_ENTRIES },
   ),
-  serveText(
+  ETCD.text(
     "auto-compaction-mode",
-    ETCD,
     "Unit of --auto-compaction-retention: periodic (time) or revision.",
     "periodic",
   ),
-  serveText(
+  ETCD.text(
     "auto-compaction-retention",
-    ETCD,
     "How much history to keep. In periodic mode, a number of hours or a duration such as " +
       "30m; in revision mode, a number of revisions. 0 keeps all. If unset, a member keeps " +
       "five minutes, or 32 MiB, or a quarter of the store's size, whichever is most, and less " +
       "when the store nears its quota or a voter its memory limit.",
   ),
-  serveNumber(
+  ETCD.number(
     "quota-backend-bytes",
-    ETCD,
     "Store size (bytes) at which writes fail with a NOSPACE alarm. 0 is 2 GiB, -1 is unlimited.",
     0,
     { least: -Infinity },
   ),
-  serveDuration(
+  ETCD.duration(
     "corrupt-check-time",
-    ETCD,
     "Interval between corruption checks that compare the members' data. 0 disables them.",
     "0s",
     { least: 1_000, zero: 0 },
   ),
-  serveDuration(
+  ETCD.duration(
     "compact-hash-check-time",
-    ETCD,
     "Interval between corruption checks that compare the hashes that members compute when " +
       "they compact. Requires the CompactHashCheck feature gate.",
     "1m",

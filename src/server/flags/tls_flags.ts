@@ -6,121 +6,90 @@ import type {
 } from "../../net/tls/settings.ts";
 import { CommandError } from "../../base/command_error.ts";
 import { type FlagValues, type Guard, partsOf } from "./flags.ts";
-import {
-  ETCD,
-  ETCD_FILE,
-  type FlagFacts,
-  serveBoolean,
-  type ServeFlag,
-  serveNumber,
-  serveText,
-} from "./serve_flag.ts";
+import { ETCD, ETCD_FILE, type ServeFlag } from "./serve_flag.ts";
 import { isHttps } from "./listen_url.ts";
 
 const REQUIRES_CERTIFICATE: Guard = {
   ifEmpty: "warn",
   effect: "this setting does not make the other side present a certificate",
 };
-const ALLOWED_NAMES: FlagFacts = {
-  ...ETCD,
+const ALLOWED_NAMES = ETCD.with({
   guard: { ifEmpty: "warn", effect: "this setting does not restrict the names in certificates" },
-};
-const REVOCATIONS: FlagFacts = {
-  ...ETCD_FILE,
+});
+const REVOCATIONS = ETCD_FILE.with({
   guard: { ifEmpty: "warn", effect: "revoked certificates are accepted" },
-};
+});
 
 /** The TLS flags, for clients and for peers. */
 export const TLS_FLAGS: readonly ServeFlag[] = [
-  serveText(
+  ETCD_FILE.text(
     "cert-file",
-    ETCD_FILE,
     "Server certificate (PEM) for https client URLs. Reloaded when it changes.",
   ),
-  serveText("key-file", ETCD_FILE, "Private key (PEM) of --cert-file."),
-  serveText(
+  ETCD_FILE.text("key-file", "Private key (PEM) of --cert-file."),
+  ETCD_FILE.with({ guard: REQUIRES_CERTIFICATE }).text(
     "trusted-ca-file",
-    { ...ETCD_FILE, guard: REQUIRES_CERTIFICATE },
     "CA bundle that verifies client certificates. If set, every client must present one.",
   ),
-  serveBoolean(
+  ETCD.with({ guard: REQUIRES_CERTIFICATE }).boolean(
     "client-cert-auth",
-    { ...ETCD, guard: REQUIRES_CERTIFICATE },
     "Require client certificates; the common name is the user name.",
   ),
-  serveText(
+  ALLOWED_NAMES.with({ origin: "kvorum" }).text(
     "client-cert-allowed-cn",
-    { ...ALLOWED_NAMES, origin: "kvorum" },
     "Accept only client certificates with one of these common names.",
   ),
-  serveText(
+  ALLOWED_NAMES.text(
     "client-cert-allowed-hostname",
-    ALLOWED_NAMES,
     "Accept only client certificates that are valid for one of these hosts.",
   ),
-  serveText(
-    "client-crl-file",
-    REVOCATIONS,
-    "Certificate revocation lists (PEM or DER) for clients.",
-  ),
-  serveBoolean(
-    "auto-tls",
-    ETCD,
-    "Generate a self-signed server certificate if --cert-file is not set.",
-  ),
-  serveText(
+  REVOCATIONS.text("client-crl-file", "Certificate revocation lists (PEM or DER) for clients."),
+  ETCD.boolean("auto-tls", "Generate a self-signed server certificate if --cert-file is not set."),
+  ETCD_FILE.text(
     "peer-cert-file",
-    ETCD_FILE,
     "Certificate (PEM) for https peer URLs. Reloaded when it changes.",
   ),
-  serveText("peer-key-file", ETCD_FILE, "Private key (PEM) of --peer-cert-file."),
-  serveText(
+  ETCD_FILE.text("peer-key-file", "Private key (PEM) of --peer-cert-file."),
+  ETCD_FILE.with({ guard: REQUIRES_CERTIFICATE }).text(
     "peer-trusted-ca-file",
-    { ...ETCD_FILE, guard: REQUIRES_CERTIFICATE },
     "CA bundle that verifies peer certificates. If set, every peer must present one.",
   ),
-  serveBoolean(
+  ETCD.with({ guard: REQUIRES_CERTIFICATE }).boolean(
     "peer-client-cert-auth",
-    { ...ETCD, guard: REQUIRES_CERTIFICATE },
     "Require certificates from connecting peers.",
   ),
-  serveText(
+  ETCD_FILE.text(
     "peer-client-cert-file",
-    ETCD_FILE,
     "Certificate to present when connecting to peers. Default: --peer-cert-file",
   ),
-  serveText("peer-client-key-file", ETCD_FILE, "Private key (PEM) of --peer-client-cert-file."),
-  serveText(
+  ETCD_FILE.text("peer-client-key-file", "Private key (PEM) of --peer-client-cert-file."),
+  ALLOWED_NAMES.text(
     "peer-cert-allowed-cn",
-    ALLOWED_NAMES,
     "Accept only peer certificates with one of these common names.",
   ),
-  serveText(
+  ALLOWED_NAMES.text(
     "peer-cert-allowed-hostname",
-    ALLOWED_NAMES,
     "Accept only peer certificates that are valid for one of these hosts.",
   ),
-  serveBoolean(
+  ETCD.boolean(
     "peer-skip-client-san-verification",
-    ETCD,
     "Do not compare a connecting peer's certificate with its source address.",
   ),
-  serveText("peer-crl-file", REVOCATIONS, "Certificate revocation lists (PEM or DER) for peers."),
-  serveBoolean(
+  REVOCATIONS.text("peer-crl-file", "Certificate revocation lists (PEM or DER) for peers."),
+  ETCD.boolean(
     "peer-auto-tls",
-    ETCD,
     "Generate a self-signed peer certificate, which encrypts traffic but does not " +
       "authenticate peers.",
   ),
-  serveNumber("self-signed-cert-validity", ETCD, "Validity (years) of generated certificates.", 1, {
+  ETCD.number("self-signed-cert-validity", "Validity (years) of generated certificates.", 1, {
     least: 1,
     zero: 1,
     // A certificate's expiry has a four-digit year.
     most: 1_000,
   }),
-  serveText("tls-min-version", ETCD, "Minimum TLS version: TLS1.2 (default) or TLS1.3."),
-  serveText("tls-max-version", ETCD, "Maximum TLS version: TLS1.2 or TLS1.3 (default)."),
-  serveText("cipher-suites", ETCD, "Comma-separated TLS 1.2 cipher suites to allow. Default: all"),
+  ETCD.text("tls-min-version", "Minimum TLS version: TLS1.2 (default) or TLS1.3."),
+  ETCD.text("tls-max-version", "Maximum TLS version: TLS1.2 or TLS1.3 (default)."),
+  ETCD.text("cipher-suites", "Comma-separated TLS 1.2 cipher suites to allow. Default: all"),
 ];
 
 /** The TLS 1.2 suites that the runtime offers. */

@@ -1,14 +1,13 @@
 import { CommandError, reasonOf } from "../../base/command_error.ts";
 import { TrustedProxies } from "../../net/sockets/trusted_proxies.ts";
 import type { FlagValues } from "./flags.ts";
-import { OWN, type ServeFlag, serveText } from "./serve_flag.ts";
+import { OWN, type ServeFlag } from "./serve_flag.ts";
 
 const NAME = "trusted-proxies";
 
 /** The flag that makes a server look behind its reverse proxies. */
-export const TRUSTED_PROXIES_FLAG: ServeFlag = serveText(
+export const TRUSTED_PROXIES_FLAG: ServeFlag = OWN.text(
   NAME,
-  OWN,
   "Comma-separated IP addresses or networks of reverse proxies. The login throttle and the logs " +
     "take the address of their clients from X-Forwarded-For. Default: none",
 );
