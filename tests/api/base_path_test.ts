@@ -30,7 +30,7 @@ Deno.test("checkBasePath() normalizes a path, and rejects other text", () => {
 });
 
 Deno.test("A store and a read replica serve below a path in Hono", { ignore }, async () => {
-  const { Hono } = await loadPackage("hono", "5.0.9");
+  const { Hono } = await loadPackage("hono", "5.0.10");
   using kv = await Deno.openKv(":memory:");
   await assertRejects(() => openStore({ kv, basePath: "kv" }), TypeError, "basePath");
   const app = new Hono();

@@ -7,9 +7,9 @@ import { tempDirectory } from "../support/temp_directory.ts";
 
 /** Each package with its version, and the peers that must be installed beside it. */
 const PACKAGES = {
-  "@hono/deno": ["1.0.6", "hono@5.0.9"],
+  "@hono/deno": ["1.0.6", "hono@5.0.10"],
   "@vitejs/plugin-react": ["6.4.0"],
-  "preact": ["11.3.0"],
+  "preact": ["11.3.1"],
   "react-dom": ["19.3.1", "react@19.3.1"],
   "svelte": ["5.66.0"],
   "vite-plugin-pwa": ["2.0.0", "vite@8.4.6"],

@@ -43,7 +43,7 @@ const worker :Workerd.Worker = (
   compatibilityDate = "2026-06-01"
 );`,
   );
-  const path = await npmProgram("@cloudflare/workerd-linux-64", "1.20270101.1", "bin/workerd");
+  const path = await npmProgram("@cloudflare/workerd-linux-64", "1.20270106.1", "bin/workerd");
   const child = new Deno.Command(path, {
     args: ["serve", `${directory}/config.capnp`],
     stdin: "null",

@@ -108,7 +108,7 @@ Deno.test(
 );
 
 Deno.test("frameworks.md: better-auth behaves as with its own database", { ignore }, async () => {
-  const { betterAuth } = await loadPackage("better-auth", "1.7.32");
+  const { betterAuth } = await loadPackage("better-auth", "1.7.33");
   const { authStorage } = await importBlock(AUTH_STORAGE);
   const origin = "https://app.example";
   const account = { name: "Ann", email: "ann@app.example", password: "correct horse" };

@@ -26,7 +26,7 @@ async function bundleAuthWorker(): Promise<string> {
   await write("auth_storage.js", AUTH_STORAGE);
   await write("worker.js", AUTH_WORKER);
   await Deno.symlink(
-    `${await npmPackage("better-auth", "1.7.32")}/..`,
+    `${await npmPackage("better-auth", "1.7.33")}/..`,
     `${directory}/node_modules`,
   );
   return await run(await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild"), [

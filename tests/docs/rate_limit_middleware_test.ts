@@ -22,7 +22,7 @@ async function checkResponses(request: () => Promise<Response>): Promise<void> {
 Deno.test("rate_limits.md: the Hono middleware sets the standard headers", { ignore }, async () => {
   using _warnings = forbidWarnings();
   await using cluster = await TestCluster.start({ members: 1 });
-  const { Hono } = await loadPackage("hono", "5.0.9");
+  const { Hono } = await loadPackage("hono", "5.0.10");
   const { limit } = await importBlock(HONO_LIMIT);
   const limitOf = (name, count) =>
     limit(() => cluster.client, (c) => c.req.query("user"), { name, count, perSeconds: 600 });

@@ -18,7 +18,7 @@ await store.close();
 
 const MANAGERS = {
   Yarn: async () => [await node(), await npmProgram("@yarnpkg/cli-dist", "4.19.0", "bin/yarn.js")],
-  pnpm: async () => [await node(), await npmProgram("pnpm", "12.31.0", "bin/pnpm.mjs")],
+  pnpm: async () => [await node(), await npmProgram("pnpm", "12.32.0", "bin/pnpm.mjs")],
   Bun: async () => [await bun()],
 };
 

@@ -18,7 +18,7 @@ export function newestNpm(): Promise<string> {
 
 /** The path of Bun. */
 export function bun(): Promise<string> {
-  return npmProgram("@oven/bun-linux-x64", "1.4.5", "bin/bun");
+  return npmProgram("@oven/bun-linux-x64", "1.5.0", "bin/bun");
 }
 
 /** The runtimes other than Deno, each with a function that returns its path. */

@@ -30,7 +30,7 @@ export class Workerd implements AsyncDisposable {
   /** Further flags of the process, from its next start on. */
   flags: readonly string[] = [];
   /** The version of the runtime, from its next start on. */
-  version = "1.20270101.1";
+  version = "1.20270106.1";
   #child: Deno.ChildProcess | null = null;
   #logged: Promise<unknown> = Promise.resolve();
 
