@@ -22,8 +22,8 @@ Deno.test("ByteWriter.endPart() writes a length prefix for a part of any size", 
   }
 });
 
-Deno.test("ByteWriter.varint64() round-trips positive and negative values", () => {
-  fc.assert(fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }), (value) => {
+Deno.test("ByteWriter.varint64() round-trips positive and negative values", async () => {
+  await fc.assert(fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }), (value) => {
     const writer = new ByteWriter(1);
     writer.varint64(value);
     const reader = new WireReader(writer.view());

@@ -12,8 +12,8 @@ const bytes = fc.array(
   { maxLength: 12 },
 );
 
-Deno.test("decodeUtf8() replaces malformed bytes as TextDecoder does", () => {
-  fc.assert(
+Deno.test("decodeUtf8() replaces malformed bytes as TextDecoder does", async () => {
+  await fc.assert(
     fc.property(bytes, (list) => {
       const input = Uint8Array.from(list);
       assertEquals(decodeUtf8(input), decoder.decode(input));
@@ -22,8 +22,8 @@ Deno.test("decodeUtf8() replaces malformed bytes as TextDecoder does", () => {
   );
 });
 
-Deno.test("encodeUtf8() matches TextEncoder, including for lone surrogates", () => {
-  fc.assert(
+Deno.test("encodeUtf8() matches TextEncoder, including for lone surrogates", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 0, max: 0x10ffff })).map((points) =>
         String.fromCodePoint(...points)

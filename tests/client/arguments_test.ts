@@ -245,7 +245,7 @@ for (const [name, connected] of Object.entries(everyTransport)) {
     const begun: Promise<unknown>[] = [];
     const call = fc.constantFrom(...Object.keys(CALLS));
     await fc.assert(
-      fc.asyncProperty(call, fc.nat(), fc.constantFrom(...MISTAKES), async (name, place, wrong) => {
+      fc.property(call, fc.nat(), fc.constantFrom(...MISTAKES), async (name, place, wrong) => {
         const [invoke, ...args] = CALLS[name];
         // Some arguments happen to be valid, and some calls wait forever.
         begun.push(

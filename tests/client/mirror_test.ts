@@ -262,7 +262,7 @@ Deno.test("mirror() splits large values into transactions within the server's li
 
 Deno.test("mirror() makes any target equal to the source", () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.dictionary(fc.string({ maxLength: 2 }), fc.string({ maxLength: 2 })),
       fc.dictionary(fc.string({ maxLength: 2 }), fc.string({ maxLength: 2 })),
       (ours, theirs) =>

@@ -37,11 +37,11 @@ function forAnyEvents(check) {
       check({ choice, configured, event, about, result, before: { server, clusterId }, memory });
     }
   });
-  fc.assert(property, { numRuns: 300 });
+  return fc.assert(property, { numRuns: 300 });
 }
 
-Deno.test("ServerChoice keeps its configured servers, and leaves one only for a reason", () => {
-  forAnyEvents(({ choice, configured, event, about, before }) => {
+Deno.test("ServerChoice keeps its configured servers, and leaves one only for a reason", async () => {
+  await forAnyEvents(({ choice, configured, event, about, before }) => {
     assertEquals(choice.servers.slice(0, configured.length), configured);
     assertEquals(new Set(choice.servers).size, choice.servers.length);
     assert(choice.servers.includes(choice.server));
@@ -51,8 +51,8 @@ Deno.test("ServerChoice keeps its configured servers, and leaves one only for a 
   });
 });
 
-Deno.test("ServerChoice verifies a server only by its own report of the client's cluster", () => {
-  forAnyEvents(({ choice, event, about, before, memory }) => {
+Deno.test("ServerChoice verifies a server only by its own report of the client's cluster", async () => {
+  await forAnyEvents(({ choice, event, about, before, memory }) => {
     if (choice.server !== before.server) memory.reported = undefined;
     if (event.is === "cluster ID" && about === choice.server) memory.reported = event.clusterId;
     if (choice.needsVerification || choice.servers.length === 1 || choice.clusterId === 0n) return;
@@ -60,8 +60,8 @@ Deno.test("ServerChoice verifies a server only by its own report of the client's
   });
 });
 
-Deno.test("ServerChoice changes its cluster only after it has missed it at all other servers", () => {
-  forAnyEvents(({ choice, event, about, result, before, memory }) => {
+Deno.test("ServerChoice changes its cluster only after it has missed it at all other servers", async () => {
+  await forAnyEvents(({ choice, event, about, result, before, memory }) => {
     if (event.is === "failure" && about === before.server) (memory.failed ??= new Set()).add(about);
     assertEquals(
       result === "replaced",
@@ -73,8 +73,8 @@ Deno.test("ServerChoice changes its cluster only after it has missed it at all o
   });
 });
 
-Deno.test("ServerChoice takes a new cluster only from a server that has served the old one", () => {
-  forAnyEvents(({ about, result, memory }) => {
+Deno.test("ServerChoice takes a new cluster only from a server that has served the old one", async () => {
+  await forAnyEvents(({ about, result, memory }) => {
     memory.served ??= new Set();
     if (result === "replaced") {
       assert(memory.served.has(about));

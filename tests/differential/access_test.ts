@@ -129,7 +129,7 @@ class Comparison {
 
   /** Compares the servers on random scenarios. */
   async search(seed: number, turnCount: number): Promise<void> {
-    for (const userRequests of fc.sample(turn, { seed, numRuns: turnCount })) {
+    for (const userRequests of await fc.sample(turn, { seed, numRuns: turnCount })) {
       const base = await this.clear();
       for (const [user, request] of userRequests) {
         const body = resolveRevisions(request.body, base);

@@ -45,7 +45,7 @@ async function searchDifference(
   numRuns: number,
 ): Promise<void> {
   let shrinkEndMs = Infinity;
-  const property = fc.asyncProperty(sequence, async (sequence) => {
+  const property = fc.property(sequence, async (sequence) => {
     if (performance.now() > shrinkEndMs) return;
     if (await comparison.differ(sequence) === null) return;
     // Confirm it, because a stalled machine can expire a lease on only one server.
@@ -53,20 +53,10 @@ async function searchDifference(
       const difference = await comparison.differ(sequence);
       if (difference === null) continue;
       shrinkEndMs = Math.min(shrinkEndMs, performance.now() + SHRINK_MS_MAX);
-      throw new Error(difference);
+      throw new Error(`The two differ\n${report(sequence, difference)}`);
     }
   });
-  const { failed, seed, counterexample, counterexamplePath, errorInstance } = await fc.check(
-    property,
-    { seed: SEED, numRuns },
-  );
-  if (!failed) return;
-  assert(counterexample !== null, "A failed run must have a counterexample");
-  assert(errorInstance instanceof Error);
-  throw new Error(
-    `Seed ${seed}, path ${counterexamplePath}: the two differ\n` +
-      report(counterexample[0], errorInstance.message),
-  );
+  await fc.assert(property, { seed: SEED, numRuns });
 }
 
 /**
@@ -131,7 +121,10 @@ async function comparePairs(
     ignore: lacks("etcdctl"),
     async fn() {
       for (
-        const sequence of fc.sample(historySequence, { seed: SEED, numRuns: HASHED_HISTORIES })
+        const sequence of await fc.sample(historySequence, {
+          seed: SEED,
+          numRuns: HASHED_HISTORIES,
+        })
       ) {
         const difference = await comparison.differ(sequence);
         assert(difference === null, report(sequence, difference ?? ""));

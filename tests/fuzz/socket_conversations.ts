@@ -86,7 +86,7 @@ export interface PeerAddress {
 }
 
 /** A sample of peer messages, varied enough to cover every length field. */
-const MESSAGES = fc.sample(anyMessage, { numRuns: 300, seed: 1 });
+const MESSAGES = await fc.sample(anyMessage, { numRuns: 300, seed: 1 });
 
 /**
  * The peer protocol as spoken by a non-member who cannot authenticate. See `hostile_messages.ts`

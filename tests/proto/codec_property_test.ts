@@ -10,7 +10,7 @@ import { randomMessage, seeds } from "./random_message.ts";
 import { sized } from "../support/size.ts";
 
 function forAll(runs: number, check: (schema: MessageSchema<object>, prng: SeededPrng) => void) {
-  fc.assert(
+  return fc.assert(
     fc.property(fc.constantFrom(...ALL_SCHEMAS), seeds, (schema, seed) => {
       check(schema, new SeededPrng(seed));
     }),
@@ -28,30 +28,30 @@ function outcome(schema: MessageSchema<object>, bytes: Uint8Array): object | str
   }
 }
 
-Deno.test("encode() and decode() round-trip", () => {
-  forAll(1500, (schema, prng) => {
+Deno.test("encode() and decode() round-trip", async () => {
+  await forAll(1500, (schema, prng) => {
     const message = randomMessage(schema, prng);
     assertEquals(decode(schema, encodeToBytes(schema, message)), message);
   });
 });
 
-Deno.test("toJson() and fromJson() round-trip", () => {
-  forAll(1500, (schema, prng) => {
+Deno.test("toJson() and fromJson() round-trip", async () => {
+  await forAll(1500, (schema, prng) => {
     const message = randomMessage(schema, prng);
     assertEquals(fromJson(schema, JSON.parse(toJson(schema, message))), message);
   });
 });
 
-Deno.test("encode() writes the same bytes with specialized and generic codecs", () => {
-  forAll(1500, (schema, prng) => {
+Deno.test("encode() writes the same bytes with specialized and generic codecs", async () => {
+  await forAll(1500, (schema, prng) => {
     const message = randomMessage(schema, prng);
     assertEquals(encodeToBytes(schema, message), encodeToBytes(withGenericCodec(schema), message));
   });
 });
 
-Deno.test("decode() rejects mutated bytes only with MalformedBytesError, with either codec", () => {
+Deno.test("decode() rejects mutated bytes only with MalformedBytesError, with either codec", async () => {
   let refused = 0;
-  forAll(4000, (schema, prng) => {
+  await forAll(4000, (schema, prng) => {
     let bytes = encodeToBytes(schema, randomMessage(schema, prng));
     for (let i = prng.between(1, 4); i > 0 && bytes.length > 0; i--) {
       bytes[prng.between(0, bytes.length)] = prng.between(0, 256);
@@ -64,8 +64,8 @@ Deno.test("decode() rejects mutated bytes only with MalformedBytesError, with ei
   assertEquals(refused > 500, true);
 });
 
-Deno.test("decode() merges concatenated messages alike with either codec", () => {
-  forAll(1500, (schema, prng) => {
+Deno.test("decode() merges concatenated messages alike with either codec", async () => {
+  await forAll(1500, (schema, prng) => {
     const first = encodeToBytes(schema, randomMessage(schema, prng));
     const second = encodeToBytes(schema, randomMessage(schema, prng));
     const both = new Uint8Array([...first, ...second]);
@@ -73,8 +73,8 @@ Deno.test("decode() merges concatenated messages alike with either codec", () =>
   });
 });
 
-Deno.test("decode() rejects random bytes only with MalformedBytesError", () => {
-  fc.assert(
+Deno.test("decode() rejects random bytes only with MalformedBytesError", async () => {
+  await fc.assert(
     fc.property(
       fc.constantFrom(...ALL_SCHEMAS),
       fc.uint8Array({ maxLength: 64 }),

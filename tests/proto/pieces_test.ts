@@ -21,8 +21,8 @@ function joined(pieces: readonly Uint8Array[]): Uint8Array {
   return new Uint8Array(pieces.flatMap((piece) => [...piece]));
 }
 
-Deno.test("A message's pieces concatenate to the whole, at any piece size", () => {
-  fc.assert(
+Deno.test("A message's pieces concatenate to the whole, at any piece size", async () => {
+  await fc.assert(
     fc.property(
       fc.constantFrom(...ALL_SCHEMAS),
       seeds,

@@ -97,7 +97,7 @@ function isLinearizable(operations: readonly RegisterOperation[], value: string 
   });
 }
 
-Deno.test("linearizability() agrees with trying all orders", () => {
+Deno.test("linearizability() agrees with trying all orders", async () => {
   const values = fc.constantFrom("a", "b", null);
   const actions = fc.oneof(
     values.map(write),
@@ -111,7 +111,7 @@ Deno.test("linearizability() agrees with trying all orders", () => {
       return op(at, isUnknown ? Infinity : at + length, action);
     },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 7 }), (history) => {
       const expected = isLinearizable(history, null) ? "linearizable" : "not linearizable";
       assertEquals(linearizability(history), expected);

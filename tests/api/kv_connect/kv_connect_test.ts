@@ -88,7 +88,7 @@ Deno.test("A database behaves like a local one for random atomic writes", async 
   await using served = new ServedDatabases();
   const token = await served.create("shop");
   await fc.assert(
-    fc.asyncProperty(fc.array(write, { minLength: 1, maxLength: 12 }), async (writes) => {
+    fc.property(fc.array(write, { minLength: 1, maxLength: 12 }), async (writes) => {
       using remote = await served.open("shop", token);
       using local = await Deno.openKv(":memory:");
       for (const { key } of await entriesOf(remote)) await remote.delete(key);
@@ -198,7 +198,7 @@ Deno.test("A database orders arbitrary keys like a local one", async () => {
   await using served = new ServedDatabases();
   using remote = await served.open("order", await served.create("order"));
   const key = fc.array(keyPart, { minLength: 1, maxLength: 3 });
-  const keys = fc.sample(key, { numRuns: 900, seed: 20 });
+  const keys = await fc.sample(key, { numRuns: 900, seed: 20 });
   using local = await Deno.openKv(":memory:");
   const seen = await Promise.all([remote, local].map(async (kv) => {
     for (let i = 0; i < keys.length; i += 300) {

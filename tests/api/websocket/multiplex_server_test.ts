@@ -470,7 +470,7 @@ Deno.test("MultiplexServer survives arbitrary items and messages", async () => {
   const { server, member, errors, client: connect } = setUp({ frameBytesMax: 10_000 });
   const knownMethods = fc.array(requestItem, { maxLength: 8 });
   await fc.assert(
-    fc.asyncProperty(knownMethods, fc.array(fc.uint8Array()), async (items, messages) => {
+    fc.property(knownMethods, fc.array(fc.uint8Array()), async (items, messages) => {
       const [hostile, honest] = [connect(), connect()];
       await hostile.sendHello();
       await honest.sendHello();

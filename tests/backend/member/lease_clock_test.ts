@@ -144,7 +144,7 @@ Deno.test("LeaseClock ignores a leader that lacks a local entry stamped by a slo
   assertEquals(history.leadersAheadMs(), 0);
 });
 
-Deno.test("LeaseClock of a leader is never ahead of a clock that stamped an entry of its log", () => {
+Deno.test("LeaseClock of a leader is never ahead of a clock that stamped an entry of its log", async () => {
   const step = fc.record({
     operation: fc.constantFrom(
       "elect",
@@ -163,7 +163,7 @@ Deno.test("LeaseClock of a leader is never ahead of a clock that stamped an entr
     other: fc.nat(2),
     amount: fc.integer({ min: 1, max: 5 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 160 }), (steps) => {
       const history = new LogHistory(3);
       for (const { operation, index, other, amount } of steps) {

@@ -67,13 +67,13 @@ Deno.test("ExpiryQueue stays bounded under grant and revoke churn", () => {
   assert(queue.queuedCount <= 4_096, `${queue.queuedCount} queued`);
 });
 
-Deno.test("ExpiryQueue returns exactly the leases that the model considers expired", () => {
+Deno.test("ExpiryQueue returns exactly the leases that the model considers expired", async () => {
   const step = fc.record({
     operation: fc.constantFrom("grant", "revoke", "renew", "renew", "wait"),
     lease: fc.bigInt(1n, 5n),
     seconds: fc.integer({ min: 1, max: 20 }),
   });
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
     const { table, queue } = opened();
     const model = new LeaseModel();
     for (const { operation, lease, seconds } of steps) {
@@ -97,8 +97,8 @@ Deno.test("ExpiryQueue returns exactly the leases that the model considers expir
   }));
 });
 
-Deno.test("DeadlineHeap.popDue() returns items in deadline order", () => {
-  fc.assert(fc.property(fc.array(fc.nat(50), { size: "+1" }), (deadlines) => {
+Deno.test("DeadlineHeap.popDue() returns items in deadline order", async () => {
+  await fc.assert(fc.property(fc.array(fc.nat(50), { size: "+1" }), (deadlines) => {
     const heap = new DeadlineHeap<number>();
     for (const dueMs of deadlines) heap.push(dueMs, dueMs);
     heap.retain((dueMs) => dueMs % 7 !== 0);

@@ -117,13 +117,13 @@ Deno.test("LeaseTable.restore() rejects a duplicate lease and truncated bytes", 
   assertThrows(() => new LeaseTable().restore(cut), MalformedBytesError);
 });
 
-Deno.test("LeaseTable agrees with a map from keys to leases under random operations", () => {
+Deno.test("LeaseTable agrees with a map from keys to leases under random operations", async () => {
   const step = fc.record({
     operation: fc.constantFrom("grant", "revoke", "attach", "attach", "attach", "detach"),
     lease: fc.bigInt(1n, 4n),
     key: fc.uint8Array({ maxLength: 2, max: 3 }),
   });
-  fc.assert(fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
     const table = new LeaseTable();
     const leases = new Set<bigint>();
     const attached = new Map<string, { key: Uint8Array; lease: bigint }>();
@@ -167,9 +167,9 @@ Deno.test("LeaseTable.counts counts grants, renewals, revocations and expiries",
   assertEquals(leases.counts, { granted: 2, renewed: 1, revoked: 2, expired: 1 });
 });
 
-Deno.test("LeaseTable finds due leases as a scan does, through renewals and restores", () => {
+Deno.test("LeaseTable finds due leases as a scan does, through renewals and restores", async () => {
   const step = fc.tuple(fc.nat(5), fc.bigInt(1n, 12n), fc.integer({ min: 1, max: 6 }));
-  fc.assert(fc.property(fc.array(step, { minLength: 40, maxLength: 200 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { minLength: 40, maxLength: 200 }), (steps) => {
     const table = new LeaseTable();
     for (const [action, id, seconds] of steps) {
       if (action <= 1) table.grant(id, seconds);

@@ -65,8 +65,8 @@ Deno.test("checkTxnRequest() detects keys written twice", () => {
   for (const [what, request, reason] of cases) assertEquals(checkTxnRequest(request), reason, what);
 });
 
-Deno.test("checkTxnRequest() finds the same overlaps as the reference model", () => {
-  fc.assert(
+Deno.test("checkTxnRequest() finds the same overlaps as the reference model", async () => {
+  await fc.assert(
     fc.property(arbitrary.txn, (request) => {
       assertEquals(checkTxnRequest(request), faultOfTxn(request));
     }),

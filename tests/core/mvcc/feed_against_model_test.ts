@@ -245,8 +245,8 @@ function run(actions: readonly FeedAction[], messageBytes: number, stepsBytesMax
   assertEquals(store.listeners, []);
 }
 
-Deno.test("FeedHub delivers the model's state of each replica's keys at every revision", () => {
-  fc.assert(
+Deno.test("FeedHub delivers the model's state of each replica's keys at every revision", async () => {
+  await fc.assert(
     fc.property(
       fc.array(feedAction, { maxLength: 60, size: "max" }),
       fc.constantFrom(1, 100, 1_000, 65_536),

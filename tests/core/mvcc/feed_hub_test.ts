@@ -176,10 +176,10 @@ Deno.test("FeedHub does not resume from before the history that its store knows 
   assertEquals([3, 4].map((after) => hub.open(EVERY_KEY, after, () => {}).revision), [6, 4]);
 });
 
-Deno.test("FeedHub notifies exactly the cursors whose keys a commit changed, in any order", () => {
+Deno.test("FeedHub notifies exactly the cursors whose keys a commit changed, in any order", async () => {
   const key = fc.constantFrom(..."abcdefgh");
   const span = fc.record({ key, rangeEnd: fc.oneof(key, fc.constantFrom("", "\0")) });
-  fc.assert(fc.property(fc.array(span), fc.uniqueArray(key), (spans, changed) => {
+  await fc.assert(fc.property(fc.array(span), fc.uniqueArray(key), (spans, changed) => {
     const s = new Fixture();
     const sets = spans.map(({ key, rangeEnd }) =>
       new KeySet([{ key: bytesOf(key), rangeEnd: bytesOf(rangeEnd) }])

@@ -67,8 +67,8 @@ function hashBetween(store: HashedStore, revision: number, work: () => void): Kv
   }
 }
 
-Deno.test("HashPass.step() returns the same hash while the store changes", () => {
-  fc.assert(fc.property(fc.nat(), (seed) => {
+Deno.test("HashPass.step() returns the same hash while the store changes", async () => {
+  await fc.assert(fc.property(fc.nat(), (seed) => {
     const prng = new SeededPrng(seed);
     const h = new StoreHarness(300);
     const write = () => {
@@ -128,9 +128,9 @@ Deno.test("HashPass.step() searches for a live key in bounded steps", () => {
   assert(steps >= 2 * 51, `${steps} steps`);
 });
 
-Deno.test("HashedStore.onCompaction receives a pass that hashes the history before the compaction", () => {
+Deno.test("HashedStore.onCompaction receives a pass that hashes the history before the compaction", async () => {
   let sumCount = 0;
-  fc.assert(fc.property(fc.nat(), (seed) => {
+  await fc.assert(fc.property(fc.nat(), (seed) => {
     const prng = new SeededPrng(seed);
     const h = new StoreHarness(300);
     const write = () => {

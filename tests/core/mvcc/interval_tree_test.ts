@@ -20,9 +20,9 @@ function holds({ start, end }: KeyInterval, key: Uint8Array): boolean {
   return compareBytes(start, key) <= 0 && (end === null || compareBytes(key, end) < 0);
 }
 
-Deno.test("IntervalTree finds exactly the intervals that contain a key", () => {
+Deno.test("IntervalTree finds exactly the intervals that contain a key", async () => {
   const step = fc.tuple(fc.constantFrom("set", "set", "delete"), interval);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120, size: "max" }), fc.array(key), (steps, keys) => {
       const tree = new IntervalTree<string>();
       const plain = new Map<string, KeyInterval>();

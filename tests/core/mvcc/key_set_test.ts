@@ -23,8 +23,8 @@ function probesIn({ key, rangeEnd }: { key: Uint8Array; rangeEnd: Uint8Array }):
   }).map(text);
 }
 
-Deno.test("KeySet agrees with a plain set on membership, intersection and inclusion", () => {
-  fc.assert(
+Deno.test("KeySet agrees with a plain set on membership, intersection and inclusion", async () => {
+  await fc.assert(
     fc.property(spans, spans, span, (spans, otherSpans, request) => {
       const set = new KeySet(spans);
       const other = new KeySet(otherSpans);
@@ -44,8 +44,8 @@ Deno.test("KeySet agrees with a plain set on membership, intersection and inclus
   );
 });
 
-Deno.test("KeySet has the same intervals whether it joins spans or sets of them", () => {
-  fc.assert(
+Deno.test("KeySet has the same intervals whether it joins spans or sets of them", async () => {
+  await fc.assert(
     fc.property(spans, fc.array(spans, { maxLength: 3 }), (spans, parts) => {
       const union = new KeySet(spans, parts.map((part) => new KeySet(part)));
       assertEquals(union.spans, new KeySet([...spans, ...parts.flat()]).spans);

@@ -104,9 +104,9 @@ class IndexFixture {
 const name = fc.array(fc.constantFrom("\0", "a", "b", "\xff"), { minLength: 1, maxLength: 7 })
   .map((chars) => chars.join(""));
 
-Deno.test("KeyTree keeps keys in order and counts the live ones", () => {
+Deno.test("KeyTree keeps keys in order and counts the live ones", async () => {
   const step = fc.tuple(fc.constantFrom("put", "put", "remove"), name);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 600, size: "max" }),
       name,
@@ -184,23 +184,25 @@ Deno.test("TreeCursor skips runs of deleted keys", () => {
   assert(dead.visited < 300, `${dead.visited} entries`);
 });
 
-Deno.test("KeyOrdering builds a tree equivalent to inserting the keys one by one", () => {
+Deno.test("KeyOrdering builds a tree equivalent to inserting the keys one by one", async () => {
   const names = fc.array(name, { maxLength: 400 });
-  fc.assert(fc.property(names, names, name, name, fc.nat(3), (first, second, start, end, steps) => {
-    const fixture = new IndexFixture();
-    for (const each of first) fixture.put(each);
-    for (const each of second) if (fixture.alive.get(each) === true) fixture.remove(each);
-    fixture.rebuild();
-    for (; steps > 0; steps--) fixture.tree.order();
-    for (const each of second) fixture.put(each);
-    for (const each of first) if (fixture.alive.get(each) === true) fixture.remove(each);
-    fixture.check(start, end);
-    for (const each of second) fixture.put(each);
-    for (const each of first) fixture.remove(each);
-    for (const each of first) fixture.remove(each);
-    fixture.check("\0", "\0");
-    fixture.check(start, end);
-  }));
+  await fc.assert(
+    fc.property(names, names, name, name, fc.nat(3), (first, second, start, end, steps) => {
+      const fixture = new IndexFixture();
+      for (const each of first) fixture.put(each);
+      for (const each of second) if (fixture.alive.get(each) === true) fixture.remove(each);
+      fixture.rebuild();
+      for (; steps > 0; steps--) fixture.tree.order();
+      for (const each of second) fixture.put(each);
+      for (const each of first) if (fixture.alive.get(each) === true) fixture.remove(each);
+      fixture.check(start, end);
+      for (const each of second) fixture.put(each);
+      for (const each of first) fixture.remove(each);
+      for (const each of first) fixture.remove(each);
+      fixture.check("\0", "\0");
+      fixture.check(start, end);
+    }),
+  );
 });
 
 Deno.test("KeyOrdering tolerates inserts, deletes and recreations while it sorts", () => {

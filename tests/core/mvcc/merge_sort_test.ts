@@ -4,9 +4,9 @@ import { MergeSort } from "../../../src/core/mvcc/merge_sort.ts";
 
 type Pair = [key: number, place: number];
 
-Deno.test("MergeSort agrees with Array.sort() for any step size", () => {
+Deno.test("MergeSort agrees with Array.sort() for any step size", async () => {
   const keys = fc.array(fc.nat(9), { maxLength: 70, size: "max" });
-  fc.assert(fc.property(keys, fc.integer({ min: 1, max: 200 }), (keys, stepUnits) => {
+  await fc.assert(fc.property(keys, fc.integer({ min: 1, max: 200 }), (keys, stepUnits) => {
     const pairs = keys.map((key, place): Pair => [key, place]);
     const order = (a: Pair, b: Pair) => a[0] - b[0];
     const sort = new MergeSort(pairs.slice(), order);

@@ -12,10 +12,10 @@ import { SteppedReader } from "./stepped_reader.ts";
 import { rangeRequest, StoreHarness } from "./store_harness.ts";
 import { sized } from "../../support/size.ts";
 
-Deno.test("Pass returns the state at its start, whatever happens between its steps", () => {
+Deno.test("Pass returns the state at its start, whatever happens between its steps", async () => {
   const step = fc.tuple(action, fc.constantFrom(0, 0, 0, 0, 0, 1, 2));
   const ends = { ended: 0, compacted: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
       const reader = new SteppedReader(new MvccStore({ segmentBytes: 600 }));
       for (const [drawn, units] of steps) {

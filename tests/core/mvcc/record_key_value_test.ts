@@ -17,8 +17,8 @@ const record = fc.record({
   value: bytes(300),
 });
 
-Deno.test("RecordKeyValue encodes to the same bytes as a plain KeyValue", () => {
-  fc.assert(fc.property(fc.array(record), (records) => {
+Deno.test("RecordKeyValue encodes to the same bytes as a plain KeyValue", async () => {
+  await fc.assert(fc.property(fc.array(record), (records) => {
     const log = new RevisionLog();
     const kvs = records.map(({ key, value, ...fields }) => {
       const draft = { ...fields, sub: 0, tombstone: false, createRevision: fields.main };

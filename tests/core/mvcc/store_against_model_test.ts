@@ -80,8 +80,8 @@ function everyLease(store: HashedStore): string[] {
   return leased.map(({ key, lease }) => `${key} ${lease}`).sort();
 }
 
-Deno.test("HashedStore agrees with the model over random histories", () => {
-  fc.assert(
+Deno.test("HashedStore agrees with the model over random histories", async () => {
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 60, size: "max" }), (actions) => {
       const store = new HashedStore({ segmentBytes: SEGMENT_BYTES });
       const model = newModel();
@@ -109,8 +109,8 @@ Deno.test("HashedStore agrees with the model over random histories", () => {
   );
 });
 
-Deno.test("HashedStore has equal bytes and hashes with and without restarts", () => {
-  fc.assert(
+Deno.test("HashedStore has equal bytes and hashes with and without restarts", async () => {
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 60, size: "max" }), (actions) => {
       const steady = new HashedStore({ segmentBytes: SEGMENT_BYTES, hashSeed: 1 });
       const restarted = new HashedStore({ segmentBytes: SEGMENT_BYTES, hashSeed: 2 });

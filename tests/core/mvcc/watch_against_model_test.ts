@@ -302,17 +302,17 @@ function run(
 
 const atOnce = fc.constantFrom(0, 1, 1_000);
 
-Deno.test("WatchHub delivers the model's events to every watcher, with previous values", () => {
+Deno.test("WatchHub delivers the model's events to every watcher, with previous values", async () => {
   const calm = watchAction.filter(({ do: what }) => what !== "compact");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(calm, { maxLength: 40, size: "max" }), atOnce, atOnce, atOnce, run),
     { numRuns: sized(15, 150) },
   );
 });
 
-Deno.test("WatchHub delivers the model's events to every watcher, across compactions", () => {
+Deno.test("WatchHub delivers the model's events to every watcher, across compactions", async () => {
   const wild = watchAction.map(withoutPrevKv);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(wild, { maxLength: 40, size: "max" }), atOnce, atOnce, atOnce, run),
     { numRuns: sized(15, 150) },
   );

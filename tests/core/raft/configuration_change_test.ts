@@ -87,8 +87,8 @@ const anyChange: fc.Arbitrary<ConfigurationChange> = fc.record({
   context: fc.uint8Array({ maxLength: 20 }),
 });
 
-Deno.test("changeConfiguration() keeps configurations well formed and their quorums overlapping", () => {
-  fc.assert(fc.property(fc.array(anyChange, { maxLength: 12 }), (sequence) => {
+Deno.test("changeConfiguration() keeps configurations well formed and their quorums overlapping", async () => {
+  await fc.assert(fc.property(fc.array(anyChange, { maxLength: 12 }), (sequence) => {
     let now: Configuration = THREE;
     for (const step of sequence) {
       const next = changeConfiguration(now, step);
@@ -124,8 +124,8 @@ function isQuorum(
   return majority(voters) && (outgoing.length === 0 || majority(outgoing));
 }
 
-Deno.test("encodeConfigurationChange() and decodeConfigurationChange() round-trip", () => {
-  fc.assert(fc.property(anyChange, (subject) => {
+Deno.test("encodeConfigurationChange() and decodeConfigurationChange() round-trip", async () => {
+  await fc.assert(fc.property(anyChange, (subject) => {
     assertEquals(decodeConfigurationChange(encodeConfigurationChange(subject)), subject);
   }));
 });

@@ -179,7 +179,7 @@ Deno.test("RaftLog.confirmWritten() does not count entries that were replaced me
   assertEquals(racing.stable, 2);
 });
 
-Deno.test("RaftLog.stable never exceeds what a slow storage holds", () => {
+Deno.test("RaftLog.stable never exceeds what a slow storage holds", async () => {
   // The oracle is a simulated disk, which must equal the log through `stable`.
   const step = fc.oneof(
     fc.record({
@@ -189,7 +189,7 @@ Deno.test("RaftLog.stable never exceeds what a slow storage holds", () => {
     }),
     fc.record({ do: fc.constantFrom("take", "confirm"), prev: fc.nat(0), count: fc.nat(0) }),
   );
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
     const subject = log();
     const disk: number[] = [];
     let writing: Entry[] | null = null;

@@ -29,9 +29,9 @@ Deno.test("Inflights fills by messages or bytes, and frees acknowledged messages
   assertEquals([window.count, window.bytes, window.full], [0, 0, false]);
 });
 
-Deno.test("Inflights agrees with a plain list of messages", () => {
+Deno.test("Inflights agrees with a plain list of messages", async () => {
   const op = fc.record({ grow: fc.integer({ min: 1, max: 4 }), free: fc.boolean() });
-  fc.assert(fc.property(fc.array(op, { maxLength: 300 }), (ops) => {
+  await fc.assert(fc.property(fc.array(op, { maxLength: 300 }), (ops) => {
     const window = new Inflights(1_000, 1_000_000);
     let model: { index: number; bytes: number }[] = [];
     let [last, freed] = [0, 0];

@@ -35,8 +35,8 @@ const ids = fc.uniqueArray(fc.bigInt(1n, 7n), { minLength: 1, maxLength: 7 });
 const configurations = fc.tuple(ids, fc.oneof(fc.constant([]), ids))
   .map(([voters, outgoing]) => joint(voters, outgoing));
 
-Deno.test("committedIndex() agrees with the definition of a majority", () => {
-  fc.assert(fc.property(
+Deno.test("committedIndex() agrees with the definition of a majority", async () => {
+  await fc.assert(fc.property(
     configurations,
     fc.array(fc.nat(20), { minLength: 8, maxLength: 8 }),
     (configuration, indexes) => {
@@ -46,8 +46,8 @@ Deno.test("committedIndex() agrees with the definition of a majority", () => {
   ));
 });
 
-Deno.test("voteResult() agrees with the definition of a majority", () => {
-  fc.assert(fc.property(
+Deno.test("voteResult() agrees with the definition of a majority", async () => {
+  await fc.assert(fc.property(
     configurations,
     fc.array(fc.constantFrom<Vote>(true, false, undefined), { minLength: 8, maxLength: 8 }),
     (configuration, votes) => {

@@ -158,7 +158,7 @@ const PUT = {
   ignoreLease: false,
 };
 
-Deno.test("UserRights agrees with a key-by-key check on random intervals", () => {
+Deno.test("UserRights agrees with a key-by-key check on random intervals", async () => {
   const property = fc.property(
     fc.array(grant, { maxLength: 6 }),
     fc.array(interval, { minLength: 1, maxLength: 20 }),
@@ -191,10 +191,10 @@ Deno.test("UserRights agrees with a key-by-key check on random intervals", () =>
       });
     },
   );
-  fc.assert(property, { numRuns: sized(40, 400), seed: 17 });
+  await fc.assert(property, { numRuns: sized(40, 400), seed: 17 });
 });
 
-Deno.test("Machine.apply() authorizes every operation of a transaction, at any depth", () => {
+Deno.test("Machine.apply() authorizes every operation of a transaction, at any depth", async () => {
   const branch = fc.array(operation, { maxLength: 2 });
   const property = fc.property(
     fc.array(grant, { minLength: 2, maxLength: 6 }),
@@ -232,7 +232,7 @@ Deno.test("Machine.apply() authorizes every operation of a transaction, at any d
     },
   );
   // Forty runs would miss a put that returns a value which its user may not read.
-  fc.assert(property, { numRuns: 400, seed: 17 });
+  await fc.assert(property, { numRuns: 400, seed: 17 });
 });
 
 function text(bytes: Uint8Array): string {

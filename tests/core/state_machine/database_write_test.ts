@@ -31,7 +31,7 @@ const { applyAll, applyOne, batch, bytes, restarted, smallMachine } = make;
 
 const LEVEL = { kind: CommandKind.Level, body: encodeNumberBody(DATABASES_LEVEL), identity: null };
 
-Deno.test("Machine.apply() applies database writes identically after restarts, even over malformed keys", () => {
+Deno.test("Machine.apply() applies database writes identically after restarts, even over malformed keys", async () => {
   const step = fc.record({
     commands: fc.array(databaseCommand, { maxLength: 4 }),
     restart: fc.boolean(),
@@ -58,7 +58,7 @@ Deno.test("Machine.apply() applies database writes identically after restarts, e
     });
     assertEquals(pieces.hash(), whole.hash());
   });
-  fc.assert(property, { numRuns: sized(30, 300) });
+  await fc.assert(property, { numRuns: sized(30, 300) });
   assert(done > sized(50, 500), `${done} writes`);
 });
 

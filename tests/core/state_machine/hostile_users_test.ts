@@ -65,7 +65,7 @@ function commandOf(kind: CommandKind, body: Uint8Array): Command {
   return { kind, body, identity: null };
 }
 
-Deno.test("Machine.apply() survives arbitrary auth commands, and the result can be restored", () => {
+Deno.test("Machine.apply() survives arbitrary auth commands, and the result can be restored", async () => {
   const property = fc.property(
     fc.array(fc.tuple(login, command), { maxLength: 40 }),
     (requested) => {
@@ -92,5 +92,5 @@ Deno.test("Machine.apply() survives arbitrary auth commands, and the result can 
       assertEquals(make.restarted(machine).hash(), machine.hash());
     },
   );
-  fc.assert(property, { numRuns: sized(50, 500), seed: 17 });
+  await fc.assert(property, { numRuns: sized(50, 500), seed: 17 });
 });

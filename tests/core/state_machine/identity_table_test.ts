@@ -119,7 +119,7 @@ Deno.test("IdentityTable.record() drops the oldest responses at the byte limit b
   assertEquals(table.find({ client: 1n, sequence: 3 }), empty);
 });
 
-Deno.test("IdentityTable stays within its bounds and restores identically under random operations", () => {
+Deno.test("IdentityTable stays within its bounds and restores identically under random operations", async () => {
   const bounds = { clients: 4, results: 12, responseBytes: 40 };
   const step = fc.record({
     client: fc.bigInt(0n, 5n),
@@ -127,7 +127,7 @@ Deno.test("IdentityTable stays within its bounds and restores identically under 
     byteLength: fc.nat(12),
     restart: fc.boolean(),
   });
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
     const whole = new IdentityTable(bounds);
     const pieces = new IdentityTable(bounds);
     let revision = 1;

@@ -111,9 +111,9 @@ function assertAgrees(machine: Machine, model: Model, seen: Set<string>): void {
   }
 }
 
-Deno.test("a journal agrees with the model, in memory and in pages, and both store equal bytes", () => {
+Deno.test("a journal agrees with the model, in memory and in pages, and both store equal bytes", async () => {
   const seen = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), (steps) => {
       const paging = { medium: new MemoryPages(), pageBytes: 256, cacheBytes: 1 };
       let [memory, paged] = [make.smallMachine(), PagedMachine.create(paging)];

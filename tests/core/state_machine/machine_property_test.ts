@@ -44,9 +44,9 @@ function assertSameState(a: Machine, b: Machine): void {
   for (const { id } of a.leases.list()) assertEquals(a.leases.keysOf(id), b.leases.keysOf(id));
 }
 
-Deno.test("Machine has equal results and hashes with and without restores from snapshots", () => {
+Deno.test("Machine has equal results and hashes with and without restores from snapshots", async () => {
   const step = fc.record({ commands, restart: fc.boolean() });
-  fc.assert(fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
     const whole = smallMachine();
     let pieces = smallMachine();
     steps.forEach(({ commands, restart }, at) => {
@@ -59,7 +59,7 @@ Deno.test("Machine has equal results and hashes with and without restores from s
   }));
 });
 
-Deno.test("Machine applies duplicated batches once", () => {
+Deno.test("Machine applies duplicated batches once", async () => {
   const sent = fc.record({
     commands,
     origin: fc.bigInt(1n, 2n),
@@ -67,7 +67,7 @@ Deno.test("Machine applies duplicated batches once", () => {
     number: fc.integer({ min: 1, max: 12 }),
     restart: fc.boolean(),
   });
-  fc.assert(fc.property(fc.array(sent, { maxLength: 30 }), (all) => {
+  await fc.assert(fc.property(fc.array(sent, { maxLength: 30 }), (all) => {
     let machine = smallMachine();
     const once = smallMachine();
     const newest = new Map<bigint, number>();
@@ -92,9 +92,9 @@ Deno.test("Machine applies duplicated batches once", () => {
   }));
 });
 
-Deno.test("Machine rejects malformed bodies without throwing, identically on every member", () => {
+Deno.test("Machine rejects malformed bodies without throwing, identically on every member", async () => {
   const broken = fc.array(fc.oneof(brokenCommand, anyCommand), { maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(broken, (all: Command[]) => {
       const machine = smallMachine();
       const other = restarted(machine);
@@ -106,13 +106,13 @@ Deno.test("Machine rejects malformed bodies without throwing, identically on eve
   );
 });
 
-Deno.test("Machine.apply() throws only MalformedBytesError for arbitrary bytes", () => {
+Deno.test("Machine.apply() throws only MalformedBytesError for arbitrary bytes", async () => {
   const valid = commands.map((commands) => batch(commands));
   const broken = fc.tuple(valid, fc.nat(), fc.nat(255)).map(([data, at, byte]) => {
     data[at % data.length] = byte;
     return data.subarray(0, data.length - (byte % 3));
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(broken, fc.uint8Array({ maxLength: 40 })), (data) => {
       try {
         smallMachine().apply(data);
@@ -191,13 +191,13 @@ function modelResult(
   }
 }
 
-Deno.test("Machine agrees with the models on keys, transactions, compaction, leases and time", () => {
+Deno.test("Machine agrees with the models on keys, transactions, compaction, leases and time", async () => {
   const step = fc.record({
     command: storeCommand,
     restart: fc.integer({ max: 9, min: 0 }),
     elapsedMs: fc.integer({ min: -1_000, max: 40_000 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       let machine = smallMachine();
       const model = new KvModel();
@@ -221,9 +221,9 @@ Deno.test("Machine agrees with the models on keys, transactions, compaction, lea
   );
 });
 
-Deno.test("decodeEntry() reads the batches that these tests build", () => {
+Deno.test("decodeEntry() reads the batches that these tests build", async () => {
   const login = fc.constantFrom(Login.Anonymous, Login.Internal, 200, Number.MAX_SAFE_INTEGER);
-  fc.assert(fc.property(commands, login, (commands, login) => {
+  await fc.assert(fc.property(commands, login, (commands, login) => {
     const requested = commands.map((command) => ({ ...command, login }));
     assertEquals(decodeEntry(batch(requested, { origin: 3n, number: 9 })).commands, requested);
   }));

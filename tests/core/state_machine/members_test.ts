@@ -159,7 +159,7 @@ Deno.test("MembersTable.checkAll() rejects the set for one invalid change, and k
   assertEquals(table.checkAll([add(1n)]), "member not found", "it never comes back");
 });
 
-Deno.test("decodeMembershipChanges() reads what encodeMembershipChanges() wrote", () => {
+Deno.test("decodeMembershipChanges() reads what encodeMembershipChanges() wrote", async () => {
   const id = fc.bigInt(1n, 0xffff_ffff_ffff_ffffn);
   const peerUrls = fc.array(fc.string(), { maxLength: 3 });
   const instanceId = fc.constantFrom(NO_STORAGE_ID, new Uint8Array(16).fill(3));
@@ -176,7 +176,7 @@ Deno.test("decodeMembershipChanges() reads what encodeMembershipChanges() wrote"
     fc.record({ kind: fc.constantFrom("remove" as const, "promote" as const), id }),
     fc.record({ kind: fc.constant("update" as const), id, peerUrls }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(change, change, (change, other) => {
       const bytes = encodeMembershipChanges([change]);
       const both = encodeMembershipChanges([change, other]);

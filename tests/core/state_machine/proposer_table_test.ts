@@ -48,7 +48,7 @@ Deno.test("ProposerTable.admit() tracks origins separately and always admits ori
   assertEquals(table.size, 1);
 });
 
-Deno.test("ProposerTable agrees with a set of numbers, also after snapshot and restore", () => {
+Deno.test("ProposerTable agrees with a set of numbers, also after snapshot and restore", async () => {
   const step = fc.record({
     origin: fc.bigInt(1n, 2n),
     incarnation: fc.integer({ min: 1, max: 2 }),
@@ -57,7 +57,7 @@ Deno.test("ProposerTable agrees with a set of numbers, also after snapshot and r
       .map(({ place, lap }) => place + lap * PROPOSER_WINDOW),
     restart: fc.boolean(),
   });
-  fc.assert(fc.property(fc.array(step, { maxLength: 100 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 100 }), (steps) => {
     const table = new ProposerTable();
     const known = new Map<bigint, { incarnation: number; applied: Set<number> }>();
     for (const { origin, incarnation, number, restart } of steps) {

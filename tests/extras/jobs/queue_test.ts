@@ -192,7 +192,7 @@ Deno.test("PriorityQueue.enqueue() rejects an invalid priority, and one without 
 
 Deno.test("PriorityQueue and Queue agree with a sorted list", () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.option(fc.integer({ min: 0, max: 3 }), { freq: 3 }), { maxLength: 12 }),
       (steps) =>
         withClient(async ({ client }) => {

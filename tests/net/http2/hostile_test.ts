@@ -109,14 +109,14 @@ function cut(bytes: Uint8Array, sizes: readonly number[]): Uint8Array[] {
 
 const sizes = fc.array(fc.integer({ min: 1, max: 40 }), { maxLength: 20 });
 
-Deno.test("FrameSplitter.receive() finds the same frames however the bytes are split", () => {
+Deno.test("FrameSplitter.receive() finds the same frames however the bytes are split", async () => {
   const frame = fc.record({
     type: fc.nat(255),
     flags: fc.nat(255),
     id: fc.nat(0x7fff_ffff),
     payload: fc.uint8Array({ maxLength: 50 }),
   });
-  fc.assert(fc.property(fc.array(frame), sizes, (frames, sizes) => {
+  await fc.assert(fc.property(fc.array(frame), sizes, (frames, sizes) => {
     const seen: typeof frames = [];
     const splitter = new FrameSplitter(100, (type, flags, id, bytes, start, end) => {
       seen.push({ type, flags, id, payload: bytes.slice(start, end) });
@@ -130,22 +130,22 @@ Deno.test("FrameSplitter.receive() finds the same frames however the bytes are s
   }));
 });
 
-Deno.test("Http2Connection.receive() produces the same output however the bytes are split", () => {
+Deno.test("Http2Connection.receive() produces the same output however the bytes are split", async () => {
   const bytes = concatBytes(conversation());
   const whole = feed([bytes]);
   assert(whole.length > 200);
   assertEquals(feed(cut(bytes, [1])), whole);
-  fc.assert(fc.property(sizes, (sizes) => assertEquals(feed(cut(bytes, sizes)), whole)));
+  await fc.assert(fc.property(sizes, (sizes) => assertEquals(feed(cut(bytes, sizes)), whole)));
 });
 
-Deno.test("Http2Connection.receive() survives changed, dropped and inserted bytes", () => {
+Deno.test("Http2Connection.receive() survives changed, dropped and inserted bytes", async () => {
   const mutation = fc.record({
     at: fc.nat(600),
     drop: fc.nat(3),
     add: fc.uint8Array({ maxLength: 3 }),
   });
   const original = concatBytes(conversation());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(mutation, { minLength: 1, maxLength: 4 }), sizes, (mutations, sizes) => {
       let bytes: Uint8Array = original;
       for (const { at, drop, add } of mutations) {
@@ -158,7 +158,7 @@ Deno.test("Http2Connection.receive() survives changed, dropped and inserted byte
   );
 });
 
-Deno.test("Http2Connection.receive() survives frames in any order with any payload", () => {
+Deno.test("Http2Connection.receive() survives frames in any order with any payload", async () => {
   const frame = fc.record({
     type: fc.nat(10),
     flags: fc.oneof(fc.nat(255), fc.constantFrom(0, 1, 4, 5)),
@@ -170,7 +170,7 @@ Deno.test("Http2Connection.receive() survives frames in any order with any paylo
     ),
   });
   const start = conversation().slice(0, 3);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame, { maxLength: 30 }), (frames) => {
       const bytes = frames.map(({ type, flags, id, payload }) =>
         frameBytes(type, flags, id, payload)

@@ -22,22 +22,22 @@ import { FRAME_MESSAGES_MAX, MESSAGE_ENTRIES_MAX } from "../../../src/net/peer/p
 import { anyMessage, forward, FROM, TO } from "./messages.ts";
 import { sized } from "../../support/size.ts";
 
-Deno.test("decodeMessagesFrame() round-trips encodeMessagesFrame()", () => {
-  fc.assert(fc.property(fc.array(anyMessage, { maxLength: 8 }), (messages) => {
+Deno.test("decodeMessagesFrame() round-trips encodeMessagesFrame()", async () => {
+  await fc.assert(fc.property(fc.array(anyMessage, { maxLength: 8 }), (messages) => {
     const frame = encodeMessagesFrame(FROM, TO, messages);
     assertEquals(decodeMessagesFrame(frame), { from: FROM, to: TO, messages });
   }));
 });
 
-Deno.test("peerMessageBytesMax() is an upper bound on the encoded size", () => {
-  fc.assert(fc.property(anyMessage, (message) => {
+Deno.test("peerMessageBytesMax() is an upper bound on the encoded size", async () => {
+  await fc.assert(fc.property(anyMessage, (message) => {
     const { length } = encodeMessagesFrame(FROM, TO, [message]);
     assert(length <= peerMessageBytesMax(message) + MESSAGES_FRAME_OVERHEAD_BYTES);
   }));
 });
 
-Deno.test("writeMessagesFrame() writes the same bytes with a native checksum", () => {
-  fc.assert(fc.property(fc.array(anyMessage, { maxLength: 3 }), (messages) => {
+Deno.test("writeMessagesFrame() writes the same bytes with a native checksum", async () => {
+  await fc.assert(fc.property(fc.array(anyMessage, { maxLength: 3 }), (messages) => {
     const frame = writeMessagesFrame(new ByteWriter(), FROM, TO, messages, nativeCrc32);
     assertEquals(frame, encodeMessagesFrame(FROM, TO, messages));
   }));
@@ -50,11 +50,11 @@ Deno.test("decodeMessagesFrame() returns views into the frame", () => {
   assertStrictEquals(message.batch.buffer, frame.buffer);
 });
 
-Deno.test("decodeMessagesFrame() detects a flipped bit, and a truncated or extended frame", () => {
+Deno.test("decodeMessagesFrame() detects a flipped bit, and a truncated or extended frame", async () => {
   const frames = fc.array(anyMessage, { maxLength: 4 }).map((m) =>
     encodeMessagesFrame(FROM, TO, m)
   );
-  fc.assert(fc.property(frames, fc.nat(), fc.nat(7), (frame, at, bit) => {
+  await fc.assert(fc.property(frames, fc.nat(), fc.nat(7), (frame, at, bit) => {
     const flipped = frame.slice();
     flipped[at % frame.length] ^= 1 << bit;
     assertThrows(() => decodeMessagesFrame(flipped), MalformedBytesError);
@@ -74,15 +74,15 @@ function mustReadOrRefuse(body: Uint8Array): void {
   }
 }
 
-Deno.test("readMessages() throws only MalformedBytesError, for any input", () => {
-  fc.assert(
+Deno.test("readMessages() throws only MalformedBytesError, for any input", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), mustReadOrRefuse),
     { numRuns: sized(100, 1_000) },
   );
   // Random bytes rarely get past the count, so also mutate valid frames.
   const valid = fc.array(anyMessage, { minLength: 1, maxLength: 3 });
   const mutations = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(valid, mutations, (messages, changes) => {
       const body = encodeMessagesFrame(FROM, TO, messages).slice(FRAME_HEADER_BYTES);
       for (const [at, value] of changes) body[16 + at % (body.length - 16)] = value;

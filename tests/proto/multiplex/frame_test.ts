@@ -12,19 +12,19 @@ import { decodeClientHello, decodeServerHello } from "../../../src/proto/multipl
 import { encodeItems, requestItem, responseItem } from "./items.ts";
 import { sized } from "../../support/size.ts";
 
-Deno.test("decodeRequests() round-trips", () => {
-  fc.assert(fc.property(fc.array(requestItem), (items) => {
+Deno.test("decodeRequests() round-trips", async () => {
+  await fc.assert(fc.property(fc.array(requestItem), (items) => {
     assertEquals(decodeRequests(encodeItems(items)), items);
   }));
 });
 
-Deno.test("decodeResponses() round-trips", () => {
-  fc.assert(fc.property(fc.array(responseItem), (items) => {
+Deno.test("decodeResponses() round-trips", async () => {
+  await fc.assert(fc.property(fc.array(responseItem), (items) => {
     assertEquals(decodeResponses(encodeItems(items)), items);
   }));
 });
 
-Deno.test("The frame decoders throw only MalformedBytesError", () => {
+Deno.test("The frame decoders throw only MalformedBytesError", async () => {
   const decoders: readonly ((frame: Uint8Array) => unknown)[] = [
     decodeRequests,
     decodeResponses,
@@ -39,7 +39,7 @@ Deno.test("The frame decoders throw only MalformedBytesError", () => {
   const cut = fc.tuple(valid, fc.nat()).map(([frame, at]) =>
     frame.slice(0, at % (frame.length + 1))
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 60 }), mutated, cut), (bytes) => {
       for (const decode of decoders) {
         try {

@@ -13,9 +13,9 @@ function messagesOf(frame: Uint8Array, isDelayed: boolean): Uint8Array[] {
   return messages;
 }
 
-Deno.test("FrameAssembler reassembles what sendFrame() splits", () => {
+Deno.test("FrameAssembler reassembles what sendFrame() splits", async () => {
   const frames = fc.array(fc.uint8Array({ maxLength: 4_000, size: "max" }), { maxLength: 5 });
-  fc.assert(fc.property(frames, fc.boolean(), (sent, isDelayed) => {
+  await fc.assert(fc.property(frames, fc.boolean(), (sent, isDelayed) => {
     const assembler = new FrameAssembler(4_000);
     for (const frame of sent) {
       const messages = messagesOf(frame, isDelayed);

@@ -83,7 +83,7 @@ async function runRandomHistory(seed: number, rounds: number): Promise<void> {
 }
 
 Deno.test("the file log matches the model across random power losses", async () => {
-  await fc.assert(fc.asyncProperty(fc.nat(), (seed) => runRandomHistory(seed, 60)), {
+  await fc.assert(fc.property(fc.nat(), (seed) => runRandomHistory(seed, 60)), {
     numRuns: sized(10, 100),
     examples: REGRESSION_SEEDS,
   });

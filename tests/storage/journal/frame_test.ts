@@ -26,8 +26,8 @@ function frameOf(payload: Uint8Array, sequence: number, previous: number): Uint8
   return writer.copy();
 }
 
-Deno.test("readFrame() reads what endFrame() wrote, at any offset", () => {
-  fc.assert(fc.property(
+Deno.test("readFrame() reads what endFrame() wrote, at any offset", async () => {
+  await fc.assert(fc.property(
     fc.uint8Array({ minLength: 1, maxLength: 2000 }),
     fc.maxSafeNat(),
     fc.integer({ min: 0, max: 0xffff_ffff }),
@@ -58,8 +58,8 @@ Deno.test("readFrame() returns null for a frame with any bit flipped or any byte
   }
 });
 
-Deno.test("readFrame() never throws on arbitrary bytes", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(220), (bytes, offset) => {
+Deno.test("readFrame() never throws on arbitrary bytes", async () => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(220), (bytes, offset) => {
     readFrame(bytes, offset, sum);
     readFrameHeader(bytes, offset);
   }));

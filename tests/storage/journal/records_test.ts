@@ -18,7 +18,7 @@ import { bytesOf, manifestOf, segmentOf } from "../../../src/storage/conformance
 
 const members = fc.array(fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }), { maxLength: 7 });
 
-Deno.test("readBatchRecord() round-trips, and refuses missing or trailing bytes", () => {
+Deno.test("readBatchRecord() round-trips, and refuses missing or trailing bytes", async () => {
   const record = fc.record({
     start: fc.maxSafeNat(),
     hardState: fc.record({
@@ -29,7 +29,7 @@ Deno.test("readBatchRecord() round-trips, and refuses missing or trailing bytes"
     first: fc.nat(),
     parts: fc.array(fc.tuple(fc.maxSafeNat(), fc.nat(2), fc.uint8Array({ maxLength: 40 }))),
   });
-  fc.assert(fc.property(record, fc.nat(), ({ start, hardState, first, parts }, cut) => {
+  await fc.assert(fc.property(record, fc.nat(), ({ start, hardState, first, parts }, cut) => {
     const entries = parts.map(([term, kind, data], i) => ({
       term,
       index: first + i,
@@ -54,7 +54,7 @@ Deno.test("readBatchRecord() refuses an entry of an unknown kind", () => {
   assertThrows(() => readBatchRecord(writer.view()), MalformedBytesError, "unknown kind 3");
 });
 
-Deno.test("decodeManifest() reads what encodeManifest() wrote", () => {
+Deno.test("decodeManifest() reads what encodeManifest() wrote", async () => {
   const manifest = fc.record({
     index: fc.maxSafeNat(),
     term: fc.maxSafeNat(),
@@ -68,7 +68,7 @@ Deno.test("decodeManifest() reads what encodeManifest() wrote", () => {
     header: fc.uint8Array({ maxLength: 100 }),
     segments: fc.array(fc.record({ id: fc.string({ unit: "grapheme" }), byteLength: fc.nat() })),
   });
-  fc.assert(fc.property(manifest, (value) => {
+  await fc.assert(fc.property(manifest, (value) => {
     assertEquals(decodeManifest(encodeManifest(value), "here"), value);
   }));
 });

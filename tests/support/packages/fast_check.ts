@@ -1,3 +1,3 @@
 import { requirePackage } from "./require_package.ts";
 
-export default requirePackage("fast-check");
+export default requirePackage("./fast-check.cjs");

@@ -37,15 +37,23 @@ function install(): string {
   if (existsSync(`${directory}/installed`)) return directory;
   Deno.writeTextFileSync(`${directory}/deno.json`, config);
   Deno.writeTextFileSync(`${directory}/deno.lock`, lock);
-  const { success, stderr } = new Deno.Command(Deno.execPath(), {
-    args: ["install", "--quiet", "--frozen"],
-    cwd: directory,
-    stdin: "null",
-  }).outputSync();
-  if (!success) {
-    throw new Error(`Cannot install the tests' packages:\n${new TextDecoder().decode(stderr)}`);
-  }
+  runDeno(directory, "install", "--frozen");
+  // fast-check is only an ES module, whose own imports Deno would look up in the checkout.
+  const fastCheck = JSON.parse(config).imports["fast-check"];
+  runDeno(directory, "bundle", "--format=cjs", "--output=fast-check.cjs", fastCheck);
   // Written last, so that an interrupted installation is repeated.
   Deno.writeTextFileSync(`${directory}/installed`, "");
   return directory;
+}
+
+function runDeno(cwd: string, ...args: string[]): void {
+  const command = new Deno.Command(Deno.execPath(), {
+    args: ["--quiet", ...args],
+    cwd,
+    stdin: "null",
+  });
+  const { success, stderr } = command.outputSync();
+  if (!success) {
+    throw new Error(`Cannot install the tests' packages:\n${new TextDecoder().decode(stderr)}`);
+  }
 }

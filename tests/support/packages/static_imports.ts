@@ -21,6 +21,11 @@ export function staticImports(root: string): StaticImports {
   for (const [name, target] of Object.entries(config.imports)) {
     imports[new URL(`${name.replaceAll("-", "_")}.ts`, import.meta.url).href] = target;
   }
+  const directory = Deno.makeTempDirSync({ prefix: "kvorum-imports-" });
+  // fast-check has no default export, which its module here provides.
+  const withDefault = `export * as default from "${config.imports["fast-check"]}";`;
+  Deno.writeTextFileSync(`${directory}/fast_check.ts`, withDefault);
+  imports[import.meta.resolve("./fast_check.ts")] = "./fast_check.ts";
   const pins = readJson(new URL("config.lock", import.meta.url));
   const lock = existsSync(`${root}/deno.lock`) ? readJson(`${root}/deno.lock`) : {};
   const merged = {
@@ -29,7 +34,6 @@ export function staticImports(root: string): StaticImports {
     specifiers: { ...pins.specifiers, ...lock.specifiers },
     npm: { ...pins.npm, ...lock.npm },
   };
-  const directory = Deno.makeTempDirSync({ prefix: "kvorum-imports-" });
   Deno.writeTextFileSync(`${directory}/imports.json`, JSON.stringify({ imports }));
   Deno.writeTextFileSync(`${directory}/deno.lock`, JSON.stringify(merged));
   return {

@@ -306,12 +306,12 @@ Deno.test("PagedMachine agrees with a machine in memory, through crashes and mig
   }
 });
 
-Deno.test("PagedMachine agrees on users, alarms, databases and malformed commands", () => {
+Deno.test("PagedMachine agrees on users, alarms, databases and malformed commands", async () => {
   const commands = fc.array(fc.oneof({ weight: 9, arbitrary: anyCommand }, brokenCommand), {
     minLength: 40,
     maxLength: 80,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(commands, (commands) => {
       const paging = { medium: new MemoryPages(), pageBytes: 256, cacheBytes: 1 };
       const memory = new Machine();

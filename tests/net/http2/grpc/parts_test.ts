@@ -28,8 +28,8 @@ Deno.test("parseTimeoutMs() parses every unit and rejects malformed values", () 
   for (const [text, ms] of rows) assertEquals(parseTimeoutMs(text), ms, text);
 });
 
-Deno.test("percentEncode() emits printable ASCII that decodeURIComponent() reverses", () => {
-  fc.assert(fc.property(fc.string({ unit: "grapheme" }), (text) => {
+Deno.test("percentEncode() emits printable ASCII that decodeURIComponent() reverses", async () => {
+  await fc.assert(fc.property(fc.string({ unit: "grapheme" }), (text) => {
     const encoded = percentEncode(text);
     assertEquals(/^[ -~]*$/.test(encoded), true);
     assertEquals(decodeURIComponent(encoded), text.toWellFormed());
@@ -37,9 +37,9 @@ Deno.test("percentEncode() emits printable ASCII that decodeURIComponent() rever
   assertEquals(percentEncode("a b: 5%"), "a b: 5%25");
 });
 
-Deno.test("MessageAssembler reassembles messages however they are split", () => {
+Deno.test("MessageAssembler reassembles messages however they are split", async () => {
   const bodies = fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 6 });
-  fc.assert(fc.property(bodies, fc.array(fc.nat(20)), (messages, cuts) => {
+  await fc.assert(fc.property(bodies, fc.array(fc.nat(20)), (messages, cuts) => {
     const bytes = concatBytes(messages.map(message));
     const seen: Uint8Array[] = [];
     const assembler = new MessageAssembler(100, (each) => seen.push(each), () => {});
@@ -54,8 +54,8 @@ Deno.test("MessageAssembler reassembles messages however they are split", () => 
   }));
 });
 
-Deno.test("MessageAssembler throws only RpcError on arbitrary bytes", () => {
-  fc.assert(fc.property(fc.array(fc.uint8Array({ maxLength: 40 })), (chunks) => {
+Deno.test("MessageAssembler throws only RpcError on arbitrary bytes", async () => {
+  await fc.assert(fc.property(fc.array(fc.uint8Array({ maxLength: 40 })), (chunks) => {
     const assembler = new MessageAssembler(1_000, () => {}, () => {});
     try {
       for (const chunk of chunks) assembler.push(chunk);

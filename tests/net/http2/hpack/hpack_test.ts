@@ -25,12 +25,12 @@ function pairs(fields: readonly HeaderField[]): string[] {
   return fields.map(({ key }) => key);
 }
 
-Deno.test("HpackEncoder and HpackDecoder round-trip at any table size", () => {
+Deno.test("HpackEncoder and HpackDecoder round-trip at any table size", async () => {
   const step = fc.record({
     tableBytes: fc.option(fc.constantFrom(0, 40, 100, 200, 4096, 100_000), { nil: undefined }),
     fields: fc.array(headerField, { maxLength: 8 }),
   });
-  fc.assert(fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
     const encoder = new HpackEncoder();
     const decoder = new HpackDecoder(1_000_000);
     for (const { tableBytes, fields } of steps) {
@@ -64,8 +64,8 @@ Deno.test("HpackEncoder.encode() signals a table size that shrank and grew again
   assertEquals(out.bytes.slice(0, out.length), new Uint8Array([0x20, 0x3f, 100 - 31]));
 });
 
-Deno.test("encodeHuffman() round-trips, and its length matches huffmanBytes()", () => {
-  fc.assert(fc.property(latin1Text, (text) => {
+Deno.test("encodeHuffman() round-trips, and its length matches huffmanBytes()", async () => {
+  await fc.assert(fc.property(latin1Text, (text) => {
     const out = new OutputBuffer();
     encodeHuffman(text, out);
     assertEquals(out.length, huffmanBytes(text));
@@ -87,14 +87,16 @@ Deno.test("decodeHuffman() rejects zero padding, long padding, truncated symbols
   assertEquals(decodeHuffman(new Uint8Array([0xff, 0xff, 0xff, 0xff]), 0, 4), null);
 });
 
-Deno.test("writeInteger() and BlockReader.integer() round-trip", () => {
-  fc.assert(fc.property(fc.nat(0x0fff_ffff), fc.integer({ min: 1, max: 8 }), (value, bits) => {
-    const out = new OutputBuffer();
-    writeInteger(out, 0, bits, value);
-    const reader = new BlockReader(out.bytes, 0, out.length);
-    assertEquals(reader.integer(bits), value);
-    assert(reader.isAtEnd);
-  }));
+Deno.test("writeInteger() and BlockReader.integer() round-trip", async () => {
+  await fc.assert(
+    fc.property(fc.nat(0x0fff_ffff), fc.integer({ min: 1, max: 8 }), (value, bits) => {
+      const out = new OutputBuffer();
+      writeInteger(out, 0, bits, value);
+      const reader = new BlockReader(out.bytes, 0, out.length);
+      assertEquals(reader.integer(bits), value);
+      assert(reader.isAtEnd);
+    }),
+  );
 });
 
 Deno.test("BlockReader.integer() reads the examples of RFC 7541 C.1 and rejects overlong integers", () => {
@@ -145,8 +147,8 @@ Deno.test("HpackDecoder.decode() drops fields over the list limit but keeps its 
   assertEquals(pairs(decoder.decode(again.bytes, 0, again.length).fields), pairs(fields.slice(1)));
 });
 
-Deno.test("HpackDecoder.decode() throws only ConnectionError on arbitrary bytes", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (block) => {
+Deno.test("HpackDecoder.decode() throws only ConnectionError on arbitrary bytes", async () => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (block) => {
     try {
       new HpackDecoder(4_096).decode(block, 0, block.length);
     } catch (error) {
