@@ -4,7 +4,8 @@
  *
  * Invariant: such a field is assigned only if the function also yields that value in a trial on the
  * stored one. The stored value may send the function into another branch, or make it throw. So
- * further trials keep the field out of spreads, to see if the function names it.
+ * further trials keep the field out of spreads, to see if the function names it. If the trials
+ * disagree, the update is refused.
  */
 import { hidesData, type Origin } from "./origins.ts";
 import { isSame, partAt, partOf, withParts } from "./parts.ts";
@@ -41,17 +42,19 @@ export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (i
         if (!has(copy, leaf.shown) || traced.origins.get(fieldOf(copy))?.includes(leaf)) continue;
         const twinHas = (it: Traced | null, part: unknown) =>
           it !== null && at < copiesIn(it).length && has(copiesIn(it)[at], part);
-        // Each is null if its trial says nothing.
-        const isSet = raw && twinHas(raw, leaf.shown) && !twinHas(raw, leaf.stored);
+        // Each is null if its trial says nothing. A stored null holds no data to protect.
         const isNamed = isField(fallback) && leaf.shown !== undefined
           ? unlisted && twinHas(unlisted, leaf.shown)
           : null;
+        const isSet = raw === null
+          ? leaf.stored === null ? isNamed : null
+          : twinHas(raw, leaf.shown) && !twinHas(raw, leaf.stored);
         if (isSet !== true && isNamed === false || isSet === false && isNamed === null) continue;
         // The function has named the field only to copy it, or to give it a default.
         if (isSet === false && (twinHas(both, leaf.stored) || twinHas(both, leaf.shown))) continue;
         // Safety: an item has no tag, and an object without one may have been parsed again.
         const isTraced = !isItem && (!holder || traced.copies.has(holder));
-        if (!isSet || !isTraced) throw new HiddenDataError();
+        if (!isSet || isNamed === false || !isTraced) throw new HiddenDataError();
         traced.assigned.set(leaf, [...traced.assigned.get(leaf) ?? [], holder && copy]);
       }
     }
