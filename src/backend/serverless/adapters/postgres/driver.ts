@@ -1,9 +1,9 @@
 /**
  * The part of the `pg` driver that the adapter uses, and its two extensions. `pg` ships no types.
  */
-import { Buffer } from "node:buffer";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import pg from "pg";
+import { fromHex } from "../../../../base/hex.ts";
 import { DatabaseRejectedError } from "../../errors.ts";
 import type { Parser, PreparedStatements } from "./prepared_statements.ts";
 import { limitSends, PROBE_CLIENT } from "./session_limits.ts";
@@ -80,12 +80,9 @@ const PARSERS: Readonly<Record<number, (text: string) => unknown>> = {
 };
 const TYPES = { getTypeParser: (oid: number) => PARSERS[oid] ?? String };
 
-/** Deno's `Buffer` decodes hexadecimal in JavaScript, which would take a fifth of a cold start. */
+/** Parses PostgreSQL's text form of bytes, which is `\x` and hexadecimal digits. */
 export function parseBytea(field: string): Uint8Array {
-  const text = field.slice(2);
-  const { fromHex: native } = Uint8Array as { fromHex?: (text: string) => Uint8Array };
-  // Copied, because a `Buffer`'s `slice` shares memory where the store expects a copy.
-  return native?.(text) ?? new Uint8Array(Buffer.from(text, "hex"));
+  return fromHex(field.slice(2));
 }
 
 /** Statements that travel with another, in the same round trip. */
