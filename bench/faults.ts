@@ -70,7 +70,7 @@
  * lost when its holder is told: by the session in etcd, and by the lock's signal in Kvorum.
  */
 import { fileURLToPath } from "node:url";
-import { memoryDir } from "../tests/support/etcd_process.ts";
+import { memoryDir } from "../tests/support/temp_directory.ts";
 import { flag, integerFlag, refuse } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
 import { COLUMNS, type Outcome } from "./support/faults/cells.ts";

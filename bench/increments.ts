@@ -10,10 +10,10 @@ import { createRequire } from "node:module";
 import { connect, transact } from "../mod.ts";
 import { npmPackage } from "../tests/runtimes/npm_program.ts";
 import { freePorts } from "../tests/support/free_ports.ts";
-import { LocalCluster } from "../tests/support/local_cluster.ts";
+import { ETCD, LocalCluster } from "../tests/support/local_cluster.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
-import { EtcdCluster, hasEtcd } from "./support/etcd_cluster.ts";
+import { lacks } from "../tests/support/programs.ts";
 import { compared } from "./support/ratios.ts";
 
 const durationMs = 1_000 * Number(flag("seconds", "3"));
@@ -116,10 +116,10 @@ const contenders = new Map<string, () => Counter | Promise<Counter>>([
   ["increment", () => byIncrement(clientUrl)],
   ["transact", () => byTransact(clientUrl)],
 ]);
-if (await hasEtcd()) {
-  const etcd = stack.use(new EtcdCluster(1));
-  await etcd.ready();
-  contenders.set("etcd, compare-and-swap", () => byCompareAndSwap(etcd.urls[0]));
+if (!lacks("etcd")) {
+  const etcd = stack.use(new LocalCluster(1, [], ETCD));
+  await etcd.start();
+  contenders.set("etcd, compare-and-swap", () => byCompareAndSwap(etcd.clientUrl));
 }
 if (await hasValkey()) {
   const port = await startValkey(stack);

@@ -4,10 +4,10 @@
  *
  * deno task bench kubernetes [--seconds N] [--clients N] [--rounds N] [--busy N]
  */
-import { LocalCluster } from "../tests/support/local_cluster.ts";
+import { ETCD, LocalCluster } from "../tests/support/local_cluster.ts";
 import { say } from "../tools/say.ts";
 import { ApiServer, hasApiServer } from "./support/api_server.ts";
-import { EtcdCluster, hasEtcd } from "./support/etcd_cluster.ts";
+import { lacks } from "../tests/support/programs.ts";
 
 const flag = (name: string, standard: number) => {
   const at = Deno.args.indexOf(`--${name}`);
@@ -45,10 +45,13 @@ servers.set(
   "kvorum",
   stack.use(await ApiServer.on(cluster.members.map((each) => each.clientUrl))),
 );
-if (await hasEtcd()) {
-  const etcd = stack.use(new EtcdCluster(3));
-  await etcd.ready();
-  servers.set("etcd", stack.use(await ApiServer.on(etcd.urls)));
+if (!lacks("etcd")) {
+  const etcd = stack.use(new LocalCluster(3, [], ETCD));
+  await etcd.start();
+  servers.set(
+    "etcd",
+    stack.use(await ApiServer.on(etcd.members.map(({ clientUrl }) => clientUrl))),
+  );
 }
 
 for (let i = 0; i < busy; i++) {

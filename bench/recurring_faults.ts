@@ -23,7 +23,7 @@
  * read, a skipped event, a second holder and a wrong count each count as a failure.
  */
 import { fileURLToPath } from "node:url";
-import { memoryDir } from "../tests/support/etcd_process.ts";
+import { memoryDir } from "../tests/support/temp_directory.ts";
 import { flag, integerFlag } from "../tools/program.ts";
 import { IN_OWN_NAMESPACES } from "./support/faults/own_network.ts";
 import type { Series } from "./support/faults/series.ts";

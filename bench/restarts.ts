@@ -5,6 +5,7 @@
  * deno task bench restarts [--rounds N] [--tls] [--kubeadm]
  */
 import { buildGo, type CommandLine } from "../tests/clients/programs.ts";
+import { lacks } from "../tests/support/programs.ts";
 import { Writers } from "../tests/clients/writers.ts";
 import {
   ETCD,
@@ -16,7 +17,6 @@ import {
 import { Authority, writeFiles } from "../tests/support/certificate_authority.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
-import { hasEtcd } from "./support/etcd_cluster.ts";
 import { sleep } from "../tests/support/sleep.ts";
 
 const WRITERS = 12;
@@ -94,6 +94,6 @@ async function measure(name: string, program: Program, line: CommandLine): Promi
 const built = await buildGo("writers", dir);
 const line = { ...built, env: { WRITERS_CA: files.trustedCaFile ?? "" } };
 await measure("kvorum", KVORUM, line);
-if (await hasEtcd()) await measure("etcd", ETCD, line);
+if (!lacks("etcd")) await measure("etcd", ETCD, line);
 else say("etcd-server is not installed: Kvorum is measured alone");
 await Deno.remove(dir, { recursive: true });

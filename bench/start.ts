@@ -12,7 +12,7 @@ import {
 } from "../tests/support/local_cluster.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
-import { hasEtcd } from "./support/etcd_cluster.ts";
+import { lacks } from "../tests/support/programs.ts";
 import { fillStore } from "./support/fill_store.ts";
 import { sleep } from "../tests/support/sleep.ts";
 
@@ -43,7 +43,7 @@ async function restartMs(member: ServerProcess): Promise<number> {
 const programs: [string, Program, string[]][] = [
   ["kvorum", KVORUM, ["--storage", flag("storage", "file")]],
 ];
-if (await hasEtcd()) programs.push(["etcd", ETCD, []]);
+if (!lacks("etcd")) programs.push(["etcd", ETCD, []]);
 else say("etcd-server is not installed: Kvorum is measured alone");
 
 await using clusters = new AsyncDisposableStack();

@@ -6,8 +6,8 @@
  */
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
-import { LocalCluster } from "../tests/support/local_cluster.ts";
-import { EtcdCluster, hasEtcd } from "./support/etcd_cluster.ts";
+import { ETCD, LocalCluster } from "../tests/support/local_cluster.ts";
+import { lacks } from "../tests/support/programs.ts";
 import { fillStore } from "./support/fill_store.ts";
 import { sleep } from "../tests/support/sleep.ts";
 
@@ -51,10 +51,10 @@ const [member] = cluster.members;
 await cluster.leader();
 const ours = await measure(`kvorum (${storage})`, member.pid, member.clientUrl);
 await member.end("SIGTERM");
-if (await hasEtcd()) {
-  await using etcd = new EtcdCluster(1);
-  await etcd.ready();
-  const theirs = await measure("etcd", etcd.pids[0], etcd.urls[0]);
+if (!lacks("etcd")) {
+  await using etcd = new LocalCluster(1, [], ETCD);
+  await etcd.start();
+  const theirs = await measure("etcd", etcd.members[0].pid, etcd.clientUrl);
   say(
     `ratio settled ${(ours.settledMb / theirs.settledMb).toFixed(2)}, ` +
       `at most ${(ours.peakMb / theirs.peakMb).toFixed(2)}`,

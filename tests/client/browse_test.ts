@@ -12,7 +12,7 @@ import {
 import { TestCluster } from "../../src/testing/mod.ts";
 import { authEnable, Roles, Users } from "../../src/client/admin/mod.ts";
 import { cheapHashes } from "../support/cheap_hashes.ts";
-import { EtcdProcess } from "../support/etcd_process.ts";
+import { LocalCluster } from "../support/local_cluster.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { lacks } from "../support/programs.ts";
 import { everyTransport } from "./every_transport.ts";
@@ -148,7 +148,7 @@ Deno.test(
   "keyHistory() returns no partial history from etcd",
   { ignore: lacks("etcd") },
   async () => {
-    await using etcd = await EtcdProcess.start([]);
+    await using etcd = await LocalCluster.startEtcd();
     const transport = new FetchTransport([etcd.clientUrl]);
     await using client = connect([], { transport, deadlineMs: 60_000 });
     await client.put("k", "a");

@@ -1,12 +1,12 @@
 import { assertEquals } from "@std/assert";
 import { authEnable, connect, FetchTransport, Users } from "../../src/client/mod.ts";
-import { EtcdProcess } from "../support/etcd_process.ts";
+import { LocalCluster } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
 
 Deno.test("a watch over fetch replaces a token that etcd no longer accepts", {
   ignore: lacks("etcd"),
 }, async () => {
-  await using etcd = await EtcdProcess.start(["--bcrypt-cost=4"]);
+  await using etcd = await LocalCluster.startEtcd(["--bcrypt-cost=4"]);
   const open = (login) =>
     connect([], { transport: new FetchTransport([etcd.clientUrl], login), deadlineMs: 60_000 });
   await using anonymous = open({});
@@ -23,7 +23,7 @@ Deno.test("a watch over fetch replaces a token that etcd no longer accepts", {
 Deno.test("a password over fetch works on etcd before and after authentication is enabled", {
   ignore: lacks("etcd"),
 }, async () => {
-  await using etcd = await EtcdProcess.start(["--bcrypt-cost=4"]);
+  await using etcd = await LocalCluster.startEtcd(["--bcrypt-cost=4"]);
   const transport = new FetchTransport([etcd.clientUrl], { user: "root", password: "secret" });
   await using client = connect([], { transport, deadlineMs: 60_000 });
   await client.put("k", "before");

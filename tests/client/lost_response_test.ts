@@ -5,7 +5,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { connect, FetchTransport, OutcomeUnknownError } from "../../src/client/mod.ts";
 import { REQUEST_IDENTITY_HEADER } from "../../src/proto/request_identity.ts";
-import { EtcdProcess } from "../support/etcd_process.ts";
+import { LocalCluster } from "../support/local_cluster.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { lacks } from "../support/programs.ts";
 import { ServedMember } from "../support/served_member.ts";
@@ -43,7 +43,7 @@ Deno.test("FetchTransport does not resend a write through a proxy that drops its
 });
 
 Deno.test("FetchTransport does not resend a write to etcd", { ignore: lacks("etcd") }, async () => {
-  await using etcd = await EtcdProcess.start();
+  await using etcd = await LocalCluster.startEtcd();
   await using client = losingFirst(etcd.clientUrl);
   await assertNotResent(client);
 });

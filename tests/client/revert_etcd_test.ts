@@ -1,11 +1,11 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { CompactedError, connect, FetchTransport, revert } from "../../src/client/mod.ts";
 import { KV } from "../../src/proto/kv.ts";
-import { EtcdProcess } from "../support/etcd_process.ts";
+import { LocalCluster } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
 
 Deno.test("revert() on etcd detects a concurrent delete", { ignore: lacks("etcd") }, async () => {
-  await using etcd = await EtcdProcess.start([]);
+  await using etcd = await LocalCluster.startEtcd();
   await using client = connect([], {
     transport: new FetchTransport([etcd.clientUrl]),
     deadlineMs: 60_000,

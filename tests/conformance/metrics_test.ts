@@ -4,7 +4,6 @@
  */
 import { assertEquals } from "@std/assert";
 import { LocalCluster } from "../support/local_cluster.ts";
-import { EtcdProcess } from "../support/etcd_process.ts";
 import { lacks } from "../support/programs.ts";
 
 /** Metrics that both must export with the same type. */
@@ -149,7 +148,7 @@ Deno.test({
   name: "/metrics has etcd's names and types, and counts as etcd does",
   ignore: lacks("etcd"),
   async fn() {
-    await using etcd = await EtcdProcess.start();
+    await using etcd = await LocalCluster.startEtcd();
     await using cluster = new LocalCluster(1, [
       "--storage",
       "memory",

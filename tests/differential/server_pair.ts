@@ -1,4 +1,3 @@
-import { EtcdProcess } from "../support/etcd_process.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { serveBackend } from "../backend/serverless/serve_backend.ts";
 import { Comparison } from "./comparison.ts";
@@ -10,19 +9,16 @@ const ETCD_FLAGS = ["--bcrypt-cost=4"];
 /** A single-member Kvorum and a single-member etcd, each in its own process. */
 export class ServerPair implements AsyncDisposable {
   readonly comparison: Comparison;
-  readonly etcd: EtcdProcess;
   /** The client URLs of Kvorum and etcd. */
   readonly clientUrls: readonly string[];
   readonly #resources: AsyncDisposableStack;
 
   private constructor(
     comparison: Comparison,
-    etcd: EtcdProcess,
     clientUrls: readonly string[],
     resources: AsyncDisposableStack,
   ) {
     this.comparison = comparison;
-    this.etcd = etcd;
     this.clientUrls = clientUrls;
     this.#resources = resources;
   }
@@ -42,12 +38,12 @@ export class ServerPair implements AsyncDisposable {
       await cluster.start();
       return cluster.members[0].clientUrl;
     };
-    const [etcd, clientUrl] = await Promise.all([EtcdProcess.start(ETCD_FLAGS), start()]);
+    const [etcd, clientUrl] = await Promise.all([LocalCluster.startEtcd(ETCD_FLAGS), start()]);
     resources.use(etcd);
     const clientUrls = [clientUrl, etcd.clientUrl];
     const ours = resources.use(new Subject("Kvorum", clientUrls[0]));
     const theirs = resources.use(new Subject("etcd", clientUrls[1]));
-    return new ServerPair(new Comparison(ours, theirs), etcd, clientUrls, resources.move());
+    return new ServerPair(new Comparison(ours, theirs), clientUrls, resources.move());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

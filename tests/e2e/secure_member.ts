@@ -5,7 +5,7 @@ import { KVORUM, type Program, ServerProcess } from "../support/local_cluster.ts
 import { SERVER_RUNTIME } from "../support/server_runtime.ts";
 
 /** A server process that is started with `--secure` or `--join`. */
-export class SecureMember extends ServerProcess implements AsyncDisposable {
+export class SecureMember extends ServerProcess {
   readonly dataDir: string;
   readonly #program: Program;
 
@@ -65,9 +65,5 @@ export class SecureMember extends ServerProcess implements AsyncDisposable {
   async logIn(password: string): Promise<string> {
     const [status, text] = await this.request("/v3/auth/authenticate", { name: "root", password });
     return status === 200 ? JSON.parse(text).token : "";
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    if (this.isRunning) await this.end("SIGKILL");
   }
 }

@@ -3,7 +3,6 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import { connect } from "../../src/client/mod.ts";
 import { postgresIgnored, PostgresServer } from "../backend/serverless/postgres_server.ts";
 import { Authority, writeFiles } from "../support/certificate_authority.ts";
-import { EtcdProcess } from "../support/etcd_process.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { runKvorum } from "../support/kvorum_command.ts";
 import { ETCD, LocalCluster } from "../support/local_cluster.ts";
@@ -65,7 +64,7 @@ Deno.test("kvorum verify passes etcd, also with TLS", { ignore: lacks("etcd") },
     `${i === 0 ? "http" : "https"}://127.0.0.1:${port}`
   );
   await using cluster = new LocalCluster(3, [], ETCD);
-  await using _secure = await EtcdProcess.start([
+  await using _secure = await LocalCluster.startEtcd([
     `--listen-client-urls=${plainUrl},${secureUrl}`,
     `--cert-file=${certFile}`,
     `--key-file=${keyFile}`,

@@ -4,7 +4,6 @@
  */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { EtcdProcess } from "../support/etcd_process.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { COMMANDS } from "./commands.ts";
@@ -21,7 +20,7 @@ for (const [name, commands] of Object.entries(COMMANDS)) {
     name: `etcdctl gets the same output from Kvorum and etcd: ${name}`,
     ignore: lacks("etcd", "etcdctl"),
     async fn() {
-      await using etcd = await EtcdProcess.start();
+      await using etcd = await LocalCluster.startEtcd();
       // The minimum lease TTL depends on the election timeout.
       const flags = name === "lease" ? ["--storage", "memory"] : QUICK;
       await using cluster = new LocalCluster(1, flags);

@@ -1,7 +1,6 @@
 /** Interoperability of etcdctl with Kvorum's client, and of Kvorum with an etcd server. */
 import { assertEquals } from "@std/assert";
 import { connect, leaderOf, Leadership, Lock, Session } from "../../src/client/mod.ts";
-import { EtcdProcess } from "../support/etcd_process.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { Background } from "./background.ts";
 import { etcdctl } from "./etcdctl.ts";
@@ -26,7 +25,7 @@ Deno.test({
   name: "etcdctl make-mirror copies existing and new keys to etcd and back",
   ignore: lacks("etcd", "etcdctl"),
   async fn() {
-    await using etcd = await EtcdProcess.start();
+    await using etcd = await LocalCluster.startEtcd();
     await using cluster = new LocalCluster(1, QUICK);
     await cluster.start();
     const [ours, theirs] = [cluster.members[0].clientUrl, etcd.clientUrl];

@@ -2,6 +2,8 @@ import { sleep } from "./sleep.ts";
 import { assert } from "@std/assert";
 import { kvorumCommand, SERVER_RUNTIME } from "./server_runtime.ts";
 import { freePorts } from "./free_ports.ts";
+import { programPath } from "./programs.ts";
+import { memoryDir } from "./temp_directory.ts";
 
 /** Turns a missing log line into a failure instead of a hang. */
 const LINE_WAIT_MS = 300_000;
@@ -15,8 +17,8 @@ export const KVORUM: Program = [...await kvorumCommand(SERVER_RUNTIME), "serve"]
 /** etcd, which takes the same flags and logs the same readiness line. */
 export const ETCD: Program = ["etcd", "--logger", "zap", "--log-outputs", "stderr"];
 
-/** A server in its own process. */
-export class ServerProcess {
+/** A server in its own process. Disposal kills it. */
+export class ServerProcess implements AsyncDisposable {
   readonly name: string;
   readonly clientUrl: string;
   /** The complete lines that the process has logged. */
@@ -133,6 +135,10 @@ export class ServerProcess {
       return null;
     }
   }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.isRunning) await this.end("SIGKILL");
+  }
 }
 
 /** A cluster of local processes, with their data in a temporary directory. */
@@ -146,6 +152,7 @@ export class LocalCluster implements AsyncDisposable {
    * @param flags Flags for every member.
    * @param ownFlags Returns extra flags for one member.
    * @param proxyOf Returns the URL that a member advertises instead of its own peer URL.
+   * @param location Where to create the temporary directory.
    */
   constructor(
     size: number,
@@ -153,8 +160,9 @@ export class LocalCluster implements AsyncDisposable {
     program: Program = KVORUM,
     ownFlags: (name: string) => readonly string[] = () => [],
     proxyOf: (peerUrl: string, index: number) => string = (peerUrl) => peerUrl,
+    location: { dir?: string } = {},
   ) {
-    this.#dir = Deno.makeTempDirSync({ prefix: "kvorum-e2e-" });
+    this.#dir = Deno.makeTempDirSync({ prefix: "kvorum-e2e-", ...location });
     const ports = freePorts(size * 2);
     const names = Array.from({ length: size }, (_, i) => `n${i + 1}`);
     const scheme = (flag: string) => flags.includes(flag) ? "https" : "http";
@@ -174,6 +182,23 @@ export class LocalCluster implements AsyncDisposable {
       }).flat();
       return new ServerProcess(name, client, [...identity, ...flags, ...ownFlags(name)], program);
     });
+  }
+
+  /** Starts one etcd to compare with. Its data is in memory if possible, so that it is fast. */
+  static async startEtcd(flags: readonly string[] = []): Promise<LocalCluster> {
+    const program: Program = [programPath("etcd"), ...ETCD.slice(1)];
+    await using starting = new AsyncDisposableStack();
+    const cluster = starting.use(
+      new LocalCluster(1, flags, program, undefined, undefined, memoryDir()),
+    );
+    await cluster.start();
+    starting.move();
+    return cluster;
+  }
+
+  /** The client URL of the first member. */
+  get clientUrl(): string {
+    return this.members[0].clientUrl;
   }
 
   /** Starts all members and waits until each serves clients. */
@@ -204,8 +229,7 @@ export class LocalCluster implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const running = this.members.filter((member) => member.isRunning);
-    await Promise.all(running.map((member) => member.end("SIGKILL")));
+    await Promise.all(this.members.map((member) => member[Symbol.asyncDispose]()));
     await Deno.remove(this.#dir, { recursive: true });
   }
 }

@@ -10,3 +10,12 @@ export function tempDirectory(): string {
   made.push(directory);
   return directory;
 }
+
+/** Temp directory options that select a RAM-backed filesystem, if there is one. */
+export function memoryDir(): { dir?: string } {
+  try {
+    return Deno.statSync("/dev/shm").isDirectory ? { dir: "/dev/shm" } : {};
+  } catch {
+    return {};
+  }
+}

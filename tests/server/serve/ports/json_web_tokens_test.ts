@@ -13,7 +13,7 @@ import { encodeUtf8 } from "../../../../src/base/utf8.ts";
 import { tokenMaker } from "../../../../src/server/serve/ports/json_web_tokens.ts";
 import { parseServeOptions } from "../../../../src/server/flags/serve_flags.ts";
 import { GuardedMember, PASSWORD } from "../../../api/users.ts";
-import { EtcdProcess } from "../../../support/etcd_process.ts";
+import { LocalCluster } from "../../../support/local_cluster.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
 /** Key generators by signing method prefix. */
@@ -221,7 +221,7 @@ for (const method of ["RS256", "PS256", "ES256", "HS256"]) {
     ignore: lacks("etcd"),
     async fn() {
       const [flag] = flagFor(method);
-      await using etcd = await EtcdProcess.start([`--auth-token=${flag}`]);
+      await using etcd = await LocalCluster.startEtcd([`--auth-token=${flag}`]);
       const call = async (path: string, body: object, token = "") => {
         const headers: HeadersInit = token === "" ? {} : { authorization: token };
         const init = { method: "POST", headers, body: JSON.stringify(body) };
