@@ -196,8 +196,8 @@ const BASE = {
 };
 const RUNS = Number(Deno.env.get("KVORUM_RAFT_RUNS") ?? sized(10, 60));
 
-function check(weights: Record<string, number>, make: (seed: number) => History): void {
-  fc.assert(
+function check(weights: Record<string, number>, make: (seed: number) => History): Promise<void> {
+  return fc.assert(
     fc.property(fc.nat(), steps(weights), (seed, steps) => {
       const history = make(seed);
       for (const step of steps) history.do(step);
@@ -208,38 +208,38 @@ function check(weights: Record<string, number>, make: (seed: number) => History)
   );
 }
 
-Deno.test("RaftNode keeps Raft's properties with three voters", () => {
-  check(BASE, (seed) => new History(3, 0, { seed, electionTicks: 5, isWatched: true }));
+Deno.test("RaftNode keeps Raft's properties with three voters", async () => {
+  await check(BASE, (seed) => new History(3, 0, { seed, electionTicks: 5, isWatched: true }));
 });
 
-Deno.test("RaftNode keeps Raft's properties without pre-vote and check-quorum", () => {
+Deno.test("RaftNode keeps Raft's properties without pre-vote and check-quorum", async () => {
   const options = { electionTicks: 5, preVote: false, checkQuorum: false };
-  check(
+  await check(
     { ...BASE, campaign: 3 },
     (seed) => new History(3, 0, { seed, ...options }),
   );
 });
 
-Deno.test("RaftNode keeps Raft's properties with five voters and compaction", () => {
+Deno.test("RaftNode keeps Raft's properties with five voters and compaction", async () => {
   const options = {
     electionTicks: 5,
     isWatched: true,
     appendBytesMax: 40,
     inflightMessagesMax: 3,
   };
-  check(
+  await check(
     { ...BASE, compact: 4, transfer: 2 },
     (seed) => new History(5, 0, { seed, ...options }),
   );
 });
 
-Deno.test("RaftNode keeps Raft's properties with lease reads", () => {
+Deno.test("RaftNode keeps Raft's properties with lease reads", async () => {
   const options = { electionTicks: 12, readMode: "lease", isWatched: true } as const;
-  check({ ...BASE, transfer: 2 }, (seed) => new History(3, 0, { seed, ...options }));
+  await check({ ...BASE, transfer: 2 }, (seed) => new History(3, 0, { seed, ...options }));
 });
 
-Deno.test("RaftNode keeps Raft's properties during membership changes", () => {
-  check(
+Deno.test("RaftNode keeps Raft's properties during membership changes", async () => {
+  await check(
     { ...BASE, compact: 2, transfer: 1, change: 6 },
     (seed) => new History(3, 2, { seed, electionTicks: 5, isWatched: true }),
   );

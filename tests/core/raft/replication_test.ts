@@ -152,7 +152,7 @@ Deno.test("RaftNode recovers a follower whose messages were all lost", () => {
   assertEquals(cluster.applied(3), ["a", "b", "c", "d"]);
 });
 
-Deno.test("RaftNode as leader keeps next above match for any responses", () => {
+Deno.test("RaftNode as leader keeps next above match for any responses", async () => {
   const response = fc.record({
     rejected: fc.boolean(),
     index: fc.nat(6),
@@ -160,7 +160,7 @@ Deno.test("RaftNode as leader keeps next above match for any responses", () => {
     hintTerm: fc.nat(2),
     alive: fc.boolean(),
   });
-  fc.assert(fc.property(fc.array(response, { maxLength: 40 }), (responses) => {
+  await fc.assert(fc.property(fc.array(response, { maxLength: 40 }), (responses) => {
     const subject = leader({ inflightMessagesMax: 2 });
     propose(subject, 5);
     subject.run();
