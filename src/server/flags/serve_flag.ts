@@ -45,7 +45,7 @@ export interface FlagFacts {
 export type ServeFlag = FlagSpec & FlagFacts;
 
 /** Declares flags that share their facts. Its methods are those of flags.ts, such as `textFlag`. */
-export class FlagKind {
+class FlagKind {
   readonly facts: FlagFacts;
 
   constructor(facts: FlagFacts) {
