@@ -6,7 +6,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { createFetchHandler } from "../support/fetch_handler.ts";
 import { LocalMember } from "../support/local_member.ts";
-import { EtcdProcess } from "../support/etcd_process.ts";
+import { LocalCluster } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
 import { BAD, type Case, GOOD, type WatchCase, WATCHES } from "./gateway_cases.ts";
 import { DIFFERENCES } from "./gateway_differences.ts";
@@ -82,7 +82,7 @@ Deno.test({
   name: "createFetchHandler() responds to valid and invalid requests as etcd does",
   ignore: lacks("etcd"),
   async fn(t) {
-    await using etcd = await EtcdProcess.start();
+    await using etcd = await LocalCluster.startEtcd();
     const handler = createFetchHandler({ backend: new LocalMember() });
     const ours: Send = (path, init) => handler(new Request(`http://kvorum${path}`, init));
     const theirs: Send = (path, init) => fetch(etcd.clientUrl + path, init);
@@ -91,7 +91,8 @@ Deno.test({
       for (const each of GOOD) {
         const expected = await replyTo(theirs, each);
         // Only etcd runs on a real clock.
-        const body = expected.body.replaceAll(/"TTL":"9\d\d"/g, '"TTL":"1000"');
+        const body = expected.body.replaceAll(/"TTL":"9\d\d"/g, '"TTL":"1000"')
+          .replace(`"name":"${etcd.members[0].name}"`, '"name":"default"');
         assertEquals(await replyTo(ours, each), { ...expected, body }, describe(each));
       }
     });

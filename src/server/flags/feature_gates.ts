@@ -1,5 +1,6 @@
 import { CommandError } from "../../base/command_error.ts";
-import { environmentName, type FlagSpec, type FlagValues, textFlag } from "./flags.ts";
+import { environmentName, type FlagSpec, type FlagValues } from "./flags.ts";
+import { ETCD, type ServeFlag } from "./serve_flag.ts";
 import type { FlagNote } from "../../net/tls/settings.ts";
 import { parseBoolean } from "./values.ts";
 
@@ -38,7 +39,7 @@ const GATES_OF_FLAGS: Readonly<Record<string, string>> = {
 };
 
 /** `--feature-gates`. */
-export const FEATURE_GATES_FLAG: FlagSpec = textFlag(
+export const FEATURE_GATES_FLAG: ServeFlag = ETCD.text(
   "feature-gates",
   "etcd feature gates, as comma-separated NAME=true or NAME=false. Only " +
     "InitialCorruptCheck and CompactHashCheck have an effect.",

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { CommandError } from "../../../src/base/command_error.ts";
-import { configVariables, readConfigFile } from "../../../src/server/flags/config_file.ts";
+import { configVariables } from "../../../src/server/flags/config_source.ts";
 import { parseServeOptions } from "../../../src/server/flags/serve_flags.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 
@@ -164,7 +164,7 @@ Deno.test("configVariables() passes a large descriptor in variables that Linux a
   const content = Buffer.from(`${"# comment\n".repeat(40_000)}name: last\n`).toString("base64");
   const variables = configVariables(args, (name) => ({ ETCD__CONFIG_CONTENT_0: content })[name]);
   assert(Object.entries(variables).every((entry) => entry.join("=").length < 131_072));
-  assertEquals((await readConfigFile(args, (name) => variables[name]))?.args, ["--name=last"]);
+  assertEquals((await parseServeOptions(args, (name) => variables[name])).name, "last");
 });
 
 Deno.test("readConfigFile() keeps the digits of a cluster ID that looks like a number", async () => {
