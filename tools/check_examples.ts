@@ -7,6 +7,7 @@
 import { runDeno } from "./run_deno.ts";
 import { sourceFiles } from "./source_files.ts";
 import { failuresIn } from "./tally.ts";
+import { temporaryDirectory } from "./temporary_directory.ts";
 
 /** Deno cannot load this module, so its examples are type-checked but not run. */
 export const WORKERS_ONLY = "src/integrations/cloudflare";
@@ -30,28 +31,24 @@ function examplesBelow(root: string): [place: string, code: string][] {
 
 /** Reports the examples below `root` that have a type error, throw, warn, or leak a resource. */
 export async function checkExamples(root: string): Promise<string[]> {
-  const folder = await Deno.makeTempDir({ prefix: "kvorum_examples_" });
-  try {
-    const entries = new Set<string>();
-    for (const [place, code] of examplesBelow(root)) {
-      const name = place.replace(/[/:]/g, "-");
-      Deno.writeTextFileSync(`${folder}/${name}.mts`, code);
-      // Deno gives each entry an isolate of its own.
-      const entry = `${folder}/${PATCHES_GLOBALS.test(code) ? name : "shared"}_test.ts`;
-      const test = `Deno.test("${place}", async () => {
-        const warnings: unknown[] = [];
-        console.warn = (...parts) => warnings.push(...parts);
-        await import("./${name}.mts");
-        if (warnings.length > 0) throw new Error("It warns: " + warnings.join(" "));
-      });\n`;
-      Deno.writeTextFileSync(entry, test, { append: true });
-      entries.add(entry);
-    }
-    if (entries.size === 0) return ["No doc comment has an example"];
-    const args = ["test", "--quiet", "-A", "--unstable-kv", "--config=deno.json", ...entries];
-    const { ok, output } = await runDeno(root, args, { limitMs: 600_000 });
-    return ok ? [] : [failuresIn(output).trim()];
-  } finally {
-    await Deno.remove(folder, { recursive: true });
+  using folder = temporaryDirectory("examples");
+  const entries = new Set<string>();
+  for (const [place, code] of examplesBelow(root)) {
+    const name = place.replace(/[/:]/g, "-");
+    Deno.writeTextFileSync(`${folder.path}/${name}.mts`, code);
+    // Deno gives each entry an isolate of its own.
+    const entry = `${folder.path}/${PATCHES_GLOBALS.test(code) ? name : "shared"}_test.ts`;
+    const test = `Deno.test("${place}", async () => {
+      const warnings: unknown[] = [];
+      console.warn = (...parts) => warnings.push(...parts);
+      await import("./${name}.mts");
+      if (warnings.length > 0) throw new Error("It warns: " + warnings.join(" "));
+    });\n`;
+    Deno.writeTextFileSync(entry, test, { append: true });
+    entries.add(entry);
   }
+  if (entries.size === 0) return ["No doc comment has an example"];
+  const args = ["test", "--quiet", "-A", "--unstable-kv", "--config=deno.json", ...entries];
+  const { ok, output } = await runDeno(root, args, { limitMs: 600_000 });
+  return ok ? [] : [failuresIn(output).trim()];
 }

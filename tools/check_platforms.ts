@@ -3,10 +3,10 @@
  * `TextEncoder` then do not exist in an ECMAScript module, and `Deno` does not in a Web module.
  */
 import { pathToFileURL } from "node:url";
-import { moduleOf, MODULES } from "./layers.ts";
-import type { Platform } from "./layers.ts";
+import { moduleOf, MODULES, type Platform } from "./layers.ts";
 import { runDeno } from "./run_deno.ts";
 import { isFile, sourceFiles } from "./source_files.ts";
+import { temporaryDirectory } from "./temporary_directory.ts";
 
 const LIBRARIES: Readonly<Record<Platform, readonly string[]>> = {
   ecmascript: ["esnext"],
@@ -19,22 +19,12 @@ export async function checkPlatform(root: string, platform: Platform): Promise<s
   const files = [...sourceFiles(root, "src"), ...(isFile(root, "mod.ts") ? ["mod.ts"] : [])]
     .filter((file) => MODULES[moduleOf(file) ?? ""]?.platform === platform);
   if (files.length === 0) return [];
-  const folder = await Deno.makeTempDir({ prefix: "kvorum_platform_" });
-  try {
-    const config = `${folder}/deno.json`;
-    await Deno.writeTextFile(config, JSON.stringify(configFor(root, platform)));
-    const { ok, output } = await runDeno(root, [
-      "check",
-      "--quiet",
-      "--no-lock",
-      "--config",
-      config,
-      ...files,
-    ]);
-    return ok ? [] : [`Type errors with only the ${platform} APIs available:\n${output.trim()}`];
-  } finally {
-    await Deno.remove(folder, { recursive: true });
-  }
+  using folder = temporaryDirectory("platform");
+  const config = `${folder.path}/deno.json`;
+  await Deno.writeTextFile(config, JSON.stringify(configFor(root, platform)));
+  const args = ["check", "--quiet", "--no-lock", "--config", config, ...files];
+  const { ok, output } = await runDeno(root, args);
+  return ok ? [] : [`Type errors with only the ${platform} APIs available:\n${output.trim()}`];
 }
 
 /** The repository's own settings with another library, so that the two cannot drift apart. */

@@ -4,6 +4,7 @@
  */
 import { pathToFileURL } from "node:url";
 import { runDeno } from "./run_deno.ts";
+import { temporaryDirectory } from "./temporary_directory.ts";
 
 /** One import statement. */
 export interface ImportEdge {
@@ -32,9 +33,10 @@ interface Module {
 
 /** Reads the imports of `files` (paths relative to `root`). Throws when a file cannot be parsed. */
 export async function importGraph(root: string, files: readonly string[]): Promise<ImportEdge[]> {
-  const rootUrl = directoryUrl(root);
+  const realRoot = Deno.realPathSync(root);
+  const rootUrl = pathToFileURL(`${realRoot}/`);
   const wanted = new Set(files.map((file) => new URL(file, rootUrl).href));
-  const modules = await describeModules(root, [...wanted]);
+  const { modules } = await denoInfo<{ modules: Module[] }>(realRoot, files, "--no-lock");
   const edges: ImportEdge[] = [];
   for (const module of modules) {
     if (!wanted.has(module.specifier)) continue;
@@ -58,24 +60,23 @@ export async function importGraph(root: string, files: readonly string[]): Promi
 }
 
 /**
- * Describes all files in one `deno info` call, through a temporary entry point that imports them.
+ * Returns what `deno info --json` reports for all of `files`. It takes only one entry point, so a
+ * temporary one imports them.
  */
-async function describeModules(root: string, urls: readonly string[]): Promise<Module[]> {
-  const entry = await Deno.makeTempFile({ prefix: "kvorum_imports_", suffix: ".ts" });
-  try {
-    await Deno.writeTextFile(entry, urls.map((url) => `import "${url}";\n`).join(""));
-    const { href } = pathToFileURL(entry);
-    const args = ["info", "--json", "--quiet", "--no-lock", "--config", `${root}/deno.json`, href];
-    const { ok, stdout, output } = await runDeno(root, args);
-    if (!ok) throw new Error(`Cannot read the imports: deno info failed\n${output}`);
-    return JSON.parse(stdout).modules;
-  } finally {
-    await Deno.remove(entry);
-  }
-}
-
-function directoryUrl(root: string): URL {
-  return pathToFileURL(`${Deno.realPathSync(root)}/`);
+export async function denoInfo<Report>(
+  root: string,
+  files: readonly string[],
+  ...flags: readonly string[]
+): Promise<Report> {
+  using folder = temporaryDirectory("imports");
+  // `deno info` would take the drive of a Windows path for a URL's scheme.
+  const entry = pathToFileURL(`${folder.path}/entry.ts`);
+  const imports = files.map((file) => `import "${pathToFileURL(`${root}/${file}`)}";\n`);
+  await Deno.writeTextFile(entry, imports.join(""));
+  const args = ["info", "--json", "--quiet", "--config=deno.json", ...flags, entry.href];
+  const { ok, stdout, output } = await runDeno(root, args, { limitMs: 600_000 });
+  if (!ok) throw new Error(`Cannot read the imports: deno info failed\n${output}`);
+  return JSON.parse(stdout);
 }
 
 /**
@@ -83,13 +84,7 @@ function directoryUrl(root: string): URL {
  * share files may be reported one at a time: breaking one reveals the next.
  */
 export function importCycles(edges: readonly ImportEdge[]): string[][] {
-  const targets = new Map<string, string[]>();
-  for (const { from, to } of edges) {
-    if (to === undefined) continue;
-    const list = targets.get(from);
-    if (list === undefined) targets.set(from, [to]);
-    else list.push(to);
-  }
+  const edgesFrom = Map.groupBy(edges, ({ from }) => from);
   const cycles: string[][] = [];
   const done = new Set<string>();
   const path: string[] = [];
@@ -98,10 +93,10 @@ export function importCycles(edges: readonly ImportEdge[]): string[][] {
     if (at >= 0) cycles.push([...path.slice(at), file]);
     if (at >= 0 || done.has(file)) return;
     path.push(file);
-    for (const target of targets.get(file) ?? []) visit(target);
+    for (const { to } of edgesFrom.get(file) ?? []) if (to !== undefined) visit(to);
     path.pop();
     done.add(file);
   };
-  for (const file of [...targets.keys()].sort()) visit(file);
+  for (const file of [...edgesFrom.keys()].sort()) visit(file);
   return cycles;
 }

@@ -31,24 +31,20 @@ export interface Step {
   readonly run: (root: string) => Promise<string[]>;
 }
 
-/** A step that runs a Deno subcommand and reports its output if it fails. */
-function command(
-  name: string,
-  args: readonly string[],
-  advice: string,
-  options: RunOptions = {},
-): Step {
-  const run = async (root: string): Promise<string[]> => {
-    const { ok, output } = await runDeno(root, args, options);
-    return ok ? [] : [output.trim()];
-  };
-  return { name, advice, run };
+/** Runs a Deno subcommand, and reports its output if it fails. */
+async function problemsOf(root: string, args: string[], options?: RunOptions): Promise<string[]> {
+  const { ok, output } = await runDeno(root, args, options);
+  return ok ? [] : [output.trim()];
+}
+
+/** A step that is one Deno subcommand. */
+function command(name: string, args: string[], advice: string, options?: RunOptions): Step {
+  return { name, advice, run: (root) => problemsOf(root, args, options) };
 }
 
 async function tryPublish(root: string): Promise<string[]> {
   const args = ["publish", "--dry-run", "--allow-dirty", "--no-check"];
-  const { ok, output } = await runDeno(root, args, { deno: await jsrDeno() });
-  return ok ? [] : [output.trim()];
+  return await problemsOf(root, args, { deno: await jsrDeno() });
 }
 
 /** Type-checks everything but the tests, which need no type annotations. */
@@ -56,13 +52,11 @@ async function checkTypes(root: string): Promise<string[]> {
   const files = sourceFiles(root, ".").filter((file) => !/^(?:tests|std)\//.test(file));
   using imports = staticImports(root);
   const args = ["check", "--quiet", ...imports.flags, ...files];
-  const { ok, output } = await runDeno(root, args, { limitMs: 600_000 });
-  return ok ? [] : [output.trim()];
+  return await problemsOf(root, args, { limitMs: 600_000 });
 }
 
-async function checkDocs(root: string): Promise<string[]> {
-  const { ok, output } = await runDeno(root, ["doc", "--lint", ...entryPoints(root)]);
-  return ok ? [] : [output.trim()];
+function checkDocs(root: string): Promise<string[]> {
+  return problemsOf(root, ["doc", "--lint", ...entryPoints(root)]);
 }
 
 const TABLE_ADVICE =

@@ -33,6 +33,7 @@ export async function runDeno(
   options: RunOptions = {},
 ): Promise<RunResult> {
   const { limitMs = 180_000, deno = Deno.execPath() } = options;
+  const timeout = AbortSignal.timeout(limitMs);
   const child = new Deno.Command(deno, {
     args: [...args],
     cwd: root,
@@ -40,42 +41,25 @@ export async function runDeno(
     stdin: "null",
     stdout: "piped",
     stderr: "piped",
+    signal: timeout,
   }).spawn();
-  const readers = [child.stdout.getReader(), child.stderr.getReader()];
-  const stdout: string[] = [];
-  const output: string[] = [];
-  let late = false;
-  const limit = setTimeout(() => {
-    late = true;
-    child.kill("SIGTERM");
-    // Why: a grandchild may hold the pipes open for as long as it lives.
-    for (const reader of readers) reader.cancel();
-  }, limitMs);
-  const [status] = await Promise.all([
-    child.status,
-    gather(readers[0], (text) => {
-      stdout.push(text);
-      output.push(text);
-    }),
-    gather(readers[1], (text) => output.push(text)),
-  ]);
-  clearTimeout(limit);
-  if (late) output.push(`\ntimed out after ${limitMs / 1000} s\n`);
-  return {
-    ok: status.success && !late,
-    stdout: stdout.join(""),
-    output: output.join("").replace(/\nStack backtrace:\n +0: <unknown>\n/g, ""),
+  let stdout = "";
+  let output = "";
+  const read = async (pipe: ReadableStream<Uint8Array<ArrayBuffer>>) => {
+    // The timeout also ends the read, because a grandchild may hold the pipe open.
+    for await (const text of pipe.pipeThrough(new TextDecoderStream(), { signal: timeout })) {
+      output += text;
+      if (pipe === child.stdout) stdout += text;
+    }
   };
-}
-
-async function gather(
-  reader: ReadableStreamDefaultReader<Uint8Array>,
-  keep: (text: string) => void,
-): Promise<void> {
-  const decoder = new TextDecoder();
-  for (;;) {
-    const { done, value } = await reader.read();
-    if (done) return;
-    keep(decoder.decode(value, { stream: true }));
-  }
+  await Promise.all([read(child.stdout), read(child.stderr)]).catch((error) => {
+    if (!timeout.aborted) throw error;
+  });
+  const { success } = await child.status;
+  if (timeout.aborted) output += `\ntimed out after ${limitMs / 1000} s\n`;
+  return {
+    ok: success && !timeout.aborted,
+    stdout,
+    output: output.replace(/\nStack backtrace:\n +0: <unknown>\n/g, ""),
+  };
 }

@@ -91,12 +91,6 @@ export async function runJob(
   return { job, output, seconds, cpuSeconds, ...tally };
 }
 
-/** Writes text to standard output, without a line end. */
-export function print(text: string): void {
-  const bytes = new TextEncoder().encode(text);
-  for (let at = 0; at < bytes.length;) at += Deno.stdout.writeSync(bytes.subarray(at));
-}
-
 /**
  * Writes a module that imports `files`, and returns its path. Deno gives each file that it is
  * passed an isolate of its own, and loading the product into each takes longer than most tests.

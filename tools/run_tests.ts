@@ -12,9 +12,9 @@
  */
 import { statSync } from "node:fs";
 import { checkArguments, isHelp } from "./program.ts";
-import { print, type Run, runJob, writeEntry } from "./run_job.ts";
+import { type Run, runJob, writeEntry } from "./run_job.ts";
 import { conclude, runAll } from "./run_plan.ts";
-import { say } from "./say.ts";
+import { print, say } from "./say.ts";
 import { asQuick, byFolder, isUnitTest, jobsOf, testFiles, TIERS } from "./test_plan.ts";
 
 /** Passes `args` to one `deno test` process, with an entry in place of a folder's unit tests. */

@@ -1,4 +1,5 @@
 /** Lists source files in the same order on every machine. */
+import { existsSync, statSync } from "node:fs";
 
 const SKIPPED = new Set([".git", "node_modules", "kvorum-data", "dist", "coverage", "vectors"]);
 
@@ -6,15 +7,9 @@ const SKIPPED = new Set([".git", "node_modules", "kvorum-data", "dist", "coverag
  * The sorted paths, relative to `root`, of the files below `folder` whose names match `pattern`.
  */
 export function sourceFiles(root: string, folder: string, pattern = /\.tsx?$/): string[] {
+  if (!existsSync(`${root}/${folder}`)) return [];
   const found: string[] = [];
-  let entries: Deno.DirEntry[];
-  try {
-    entries = [...Deno.readDirSync(`${root}/${folder}`)];
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return found;
-    throw error;
-  }
-  for (const entry of entries) {
+  for (const entry of Deno.readDirSync(`${root}/${folder}`)) {
     const path = folder === "." ? entry.name : `${folder}/${entry.name}`;
     if (entry.isDirectory && !SKIPPED.has(entry.name)) {
       found.push(...sourceFiles(root, path, pattern));
@@ -25,10 +20,5 @@ export function sourceFiles(root: string, folder: string, pattern = /\.tsx?$/): 
 
 /** Whether `path` below `root` is a file. */
 export function isFile(root: string, path: string): boolean {
-  try {
-    return Deno.statSync(`${root}/${path}`).isFile;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return false;
-    throw error;
-  }
+  return statSync(`${root}/${path}`, { throwIfNoEntry: false })?.isFile() ?? false;
 }

@@ -1,17 +1,14 @@
 import { buildSite } from "../build_site.ts";
+import { temporaryDirectory } from "../temporary_directory.ts";
 
 /** The module that carries the pages in a package, without its extension. */
 export const SITE_MODULE = "src/api/site/embedded_site";
 
 /** Builds the pages of the tree at `root` in a folder that exists while `use` runs. */
 export async function withSite<T>(root: string, use: (site: string) => Promise<T>): Promise<T> {
-  const site = await Deno.makeTempDir({ prefix: "kvorum-site-" });
-  try {
-    await buildSite(root, site);
-    return await use(site);
-  } finally {
-    await Deno.remove(site, { recursive: true });
-  }
+  using site = temporaryDirectory("site");
+  await buildSite(root, site.path);
+  return await use(site.path);
 }
 
 /** Stores the pages of the folder `site` in `path`, a copy of {@linkcode SITE_MODULE}. */

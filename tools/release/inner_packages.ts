@@ -1,5 +1,4 @@
-import { pathToFileURL } from "node:url";
-import { deno } from "./npm_package.ts";
+import { denoInfo } from "../import_graph.ts";
 
 /** A third-party package that a build bundles or depends on. */
 export interface InnerPackage {
@@ -31,7 +30,7 @@ export async function packagesIn(
   modules: readonly string[],
   omitted?: RegExp,
 ): Promise<InnerPackage[]> {
-  const graph = await graphOf(root, modules);
+  const graph = await denoInfo<ModuleGraph>(root, modules);
   const ids = new Set(
     graph.modules.flatMap(({ npmPackage }) => npmPackage ?? []).filter((id) => !omitted?.test(id)),
   );
@@ -41,19 +40,6 @@ export async function packagesIn(
     stdPackage(root, id)
   );
   return [...fromNpm, ...fromJsr].sort((a, b) => a.name < b.name ? -1 : 1);
-}
-
-async function graphOf(root: string, modules: readonly string[]): Promise<ModuleGraph> {
-  const entry = await Deno.makeTempFile({ suffix: ".ts" });
-  try {
-    const imports = modules.map((module) => `import "${pathToFileURL(`${root}/${module}`)}";`);
-    await Deno.writeTextFile(entry, imports.join("\n"));
-    // `deno info` would take the drive of a Windows path for a URL's scheme.
-    const { href } = pathToFileURL(entry);
-    return JSON.parse(await deno(root, "info", "--json", "--config=deno.json", href));
-  } finally {
-    await Deno.remove(entry);
-  }
 }
 
 /** Describes the npm package in `directory`. */

@@ -11,20 +11,17 @@ import { checkArguments } from "../program.ts";
 import { say } from "../say.ts";
 import { copyManual } from "./manual.ts";
 import { deno, packInto, writeJson } from "./npm_package.ts";
+import { temporaryDirectory } from "../temporary_directory.ts";
 
 checkArguments(import.meta.url);
 const root = Deno.cwd();
 await deno(root, "run", "-A", "tools/release/prepare.ts");
 const { scripts: _scripts, ...manifest } = packageJson;
-const staged = await Deno.makeTempDir({ prefix: "kvorum-pack-" });
-try {
-  // npm chooses among these files as it would in the checkout.
-  for (const path of ["LICENSE", "node_modules", "dist/package"]) {
-    cpSync(`${root}/${path}`, `${staged}/${path}`, { recursive: true });
-  }
-  await copyManual(root, staged, "dist/package/library/types");
-  await writeJson(`${staged}/package.json`, manifest);
-  say(basename(await packInto(staged, `${root}/dist`)));
-} finally {
-  await Deno.remove(staged, { recursive: true });
+using staged = temporaryDirectory("pack");
+// npm chooses among these files as it would in the checkout.
+for (const path of ["LICENSE", "node_modules", "dist/package"]) {
+  cpSync(`${root}/${path}`, `${staged.path}/${path}`, { recursive: true });
 }
+await copyManual(root, staged.path, "dist/package/library/types");
+await writeJson(`${staged.path}/package.json`, manifest);
+say(basename(await packInto(staged.path, `${root}/dist`)));
