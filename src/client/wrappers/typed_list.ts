@@ -1,3 +1,4 @@
+import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, equalBytes } from "../../base/bytes.ts";
 import type { KeyValue } from "../kv/key_value.ts";
 import type { StandardSchema } from "./standard_schema.ts";
@@ -119,13 +120,7 @@ function decodingError({ name, modRevision }: KeyValue, cause: unknown): Error {
 
 /** The index of the first entry whose key is not below `key`. */
 function positionOf(entries: readonly { readonly key: Uint8Array }[], key: Uint8Array): number {
-  let [low, high] = [0, entries.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compareBytes(entries[middle].key, key) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return partitionPoint(entries.length, (i) => compareBytes(entries[i].key, key) < 0);
 }
 
 /** A restored cluster uses revisions again, so equal revisions do not prove equal contents. */

@@ -23,7 +23,8 @@ import { BLOCK_BYTES, removeAbandonedDrafts, withDraft } from "../data/draft_fil
 import { openFileContent } from "../data/file_content.ts";
 import { readDiskSpace } from "../monitoring/disk_space.ts";
 import { checkDirectoryPath } from "./directory_path.ts";
-import { ifMissing, reservedBytes, sharesDisk } from "./disk_room.ts";
+import { reservedBytes, sharesDisk } from "./disk_room.ts";
+import { ifMissing } from "../if_missing.ts";
 
 /** A backup that is being written or verified, or whose process died. */
 const DRAFT = /^kvorum-(\d{8}T\d{9}Z)\.unverified(\.[0-9a-f-]+)?$/;

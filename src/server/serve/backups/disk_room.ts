@@ -1,7 +1,6 @@
 /** How much of a disk backups must leave free. README.md has the reasons. */
 import { stat } from "node:fs/promises";
 import type { StoreSize } from "../../../host/backups/store_size.ts";
-import { codeOf } from "../../../storage/file/file_error.ts";
 import { type DiskSpace, lowDiskBytes } from "../monitoring/diagnose.ts";
 
 /** A member's log files and other overhead, as in the manual's sizing. */
@@ -31,12 +30,4 @@ export function reservedBytes(
 export async function sharesDisk(one: string, other: string): Promise<boolean> {
   const [first, second] = await Promise.all([stat(one), stat(other)]);
   return first.dev === second.dev;
-}
-
-/** Handles the error of a path that does not exist, and rethrows any other. */
-export function ifMissing<T>(result: T): (error: unknown) => T {
-  return (error) => {
-    if (codeOf(error) === "ENOENT") return result;
-    throw error;
-  };
 }

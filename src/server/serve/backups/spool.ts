@@ -10,7 +10,8 @@ import { PRIVATE_FILE_MODE } from "../../../storage/file/private_files.ts";
 import { appendBlock, BLOCK_BYTES } from "../data/draft_files.ts";
 import { chunksOf } from "../data/file_content.ts";
 import { readDiskSpace } from "../monitoring/disk_space.ts";
-import { ifMissing, reservedBytes } from "./disk_room.ts";
+import { reservedBytes } from "./disk_room.ts";
+import { ifMissing } from "../if_missing.ts";
 
 /** Where a server keeps its data, and the path on that disk that it may use for a spool. */
 export interface LocalData {

@@ -4,6 +4,9 @@ import type { AuditSettings } from "../../flags/audit_flags.ts";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { openOutput, openOutputSync, type OutputFile } from "../../runtime/output_file.ts";
 import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
+import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
+import { waitAtMost } from "../../../platform/wait.ts";
+import { ifMissing } from "../if_missing.ts";
 
 /** Lines are batched, and written this long after the first one. */
 const WRITE_AFTER_MS = 100;
@@ -117,12 +120,12 @@ export class AuditLog implements AsyncDisposable {
   async #rotate(): Promise<void> {
     const { path, filesMax } = this.#settings;
     this.#closeFile();
+    // An operator may have deleted any of the files to free space.
     for (let i = filesMax; i > 0; i--) {
-      await ignoreMissing(
-        retryWhileInUse(() => rename(i === 1 ? path : `${path}.${i - 1}`, `${path}.${i}`)),
-      );
+      const newer = i === 1 ? path : `${path}.${i - 1}`;
+      await retryWhileInUse(() => rename(newer, `${path}.${i}`)).catch(ifMissing(null));
     }
-    if (filesMax === 0) await ignoreMissing(retryWhileInUse(() => unlink(path)));
+    if (filesMax === 0) await retryWhileInUse(() => unlink(path)).catch(ifMissing(null));
     this.#byteLength = 0;
   }
 
@@ -132,20 +135,7 @@ export class AuditLog implements AsyncDisposable {
     this.#scheduleFlush();
     const closed = this.#writing.then(() => this.#closeFile());
     if (this.#isRegular) return await closed;
-    const timeout = Promise.withResolvers<void>();
-    const timer = setTimeout(() => {
-      this.#onFailure("its reader has stalled", this.#lostCount + this.#queue.length);
-      timeout.resolve();
-    }, CLOSE_TIMEOUT_MS);
-    await Promise.race([closed, timeout.promise]).finally(() => clearTimeout(timer));
-  }
-}
-
-/** Tolerates a missing file, which an operator may have deleted to free space. */
-async function ignoreMissing(change: Promise<void>): Promise<void> {
-  try {
-    await change;
-  } catch (error) {
-    if (Object(error).code !== "ENOENT") throw error;
+    if (await waitAtMost(PLATFORM_CLOCK, CLOSE_TIMEOUT_MS, closed.then(() => true))) return;
+    this.#onFailure("its reader has stalled", this.#lostCount + this.#queue.length);
   }
 }

@@ -1,4 +1,5 @@
-import type { Clock, Stoppable } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/clock.ts";
+import { waitAtMost } from "../../../platform/wait.ts";
 
 /** The characters that wait for the reader: several thousand lines. Further lines are dropped. */
 export const QUEUED_LENGTH_MAX = 1_048_576;
@@ -59,10 +60,7 @@ export class LogPipe {
   async flush(): Promise<boolean> {
     this.startWriting();
     if (this.#draining === null) return true;
-    let timer: Stoppable | undefined;
-    const timeout = new Promise<void>((resolve) => timer = this.#clock.after(STALLED_MS, resolve));
-    await Promise.race([this.#draining, timeout]);
-    timer?.stop();
+    await waitAtMost(this.#clock, STALLED_MS, this.#draining);
     // An exit that follows must not block on what this could not write.
     if (this.#draining !== null) this.#writeStartedAtMs = -Infinity;
     return this.#draining === null;

@@ -5,9 +5,10 @@ import type { FetchHandler } from "../../../api/serving_stack.ts";
 import { embeddedFile } from "../../../api/site/bundled_files.ts";
 import { withSite } from "../../../api/site/site.ts";
 import { SITE } from "../../installation.ts";
+import { ifMissing } from "../if_missing.ts";
 
 /** The errors that mean a request named no file. */
-const NO_FILE: readonly unknown[] = ["ENOENT", "ENOTDIR", "EISDIR", "ENAMETOOLONG"];
+const NO_FILE: string[] = ["ENOENT", "ENOTDIR", "EISDIR", "ENAMETOOLONG"];
 
 /** Serves the dashboard from `directory`, and passes every other request to `rest`. */
 export function withDashboard(rest: FetchHandler, directory: string): FetchHandler {
@@ -22,11 +23,6 @@ export function withDashboard(rest: FetchHandler, directory: string): FetchHandl
   });
 }
 
-async function readIfPresent(path: string): Promise<Uint8Array<ArrayBuffer> | null> {
-  try {
-    return new Uint8Array(await readFile(path));
-  } catch (error) {
-    if (NO_FILE.includes(Object(error).code)) return null;
-    throw error;
-  }
+function readIfPresent(path: string): Promise<Uint8Array<ArrayBuffer> | null> {
+  return readFile(path).then((bytes) => new Uint8Array(bytes), ifMissing(null, NO_FILE));
 }
