@@ -161,7 +161,8 @@ function identifier(field: Field, value: unknown): bigint {
   const isNumber = typeof value === "number" ||
     typeof value === "string" && JSON_NUMBER.test(value);
   const number = isNumber ? Number(value) : NaN;
-  if (Number.isInteger(number)) return BigInt(number);
+  // The digits of a rounded number differ from those that JavaScript prints for it.
+  if (Number.isInteger(number) && `${BigInt(number)}` === `${number}`) return BigInt(number);
   throw invalidValue(field, value);
 }
 

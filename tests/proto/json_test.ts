@@ -79,6 +79,8 @@ Deno.test("fromJson() keeps every digit of IDs given as strings or bigints", () 
   assertEquals(parse(LeaseGrantRequest, `{"ID":"${id}"}`).id, id);
   assertEquals(fromJson(LeaseGrantRequest, { ID: id }).id, id);
   assertEquals(parse(LeaseGrantRequest, '{"ID":7}').id, 7n);
+  assertEquals(parse(LeaseGrantRequest, '{"ID":1e18}').id, 10n ** 18n);
+  assertThrows(() => fromJson(LeaseGrantRequest, { ID: Number(id) }));
 });
 
 Deno.test("fromJson() accepts a revision beyond 2^53 only in a comparison", () => {
