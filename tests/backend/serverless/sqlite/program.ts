@@ -1,6 +1,6 @@
 /**
  * `program.ts suite PATH` runs the adapter suite, and `program.ts count PATH N` counts under a
- * lock.
+ * lock. With `paged` in place of `count`, the store is paged.
  */
 import process from "node:process";
 import { lock, openStore } from "@kvorum/kvorum/serverless";
@@ -15,7 +15,7 @@ if (mode === "suite") {
   for (const run of tests) await run();
   process.stdout.write(`${tests.length} passed\n`);
 } else {
-  const store = await openStore({ database: sqliteDatabase(path) });
+  const store = await openStore({ database: sqliteDatabase(path, { paged: mode === "paged" }) });
   const { client } = store;
   for (let i = 0; i < Number(times); i++) {
     await lock(client, "lock", { ttlSeconds: 60 }, async () => {

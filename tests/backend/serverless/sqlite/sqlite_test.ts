@@ -9,7 +9,7 @@ import { SeededPrng } from "../../../../src/base/prng.ts";
 import { connect, KvorumError } from "../../../../src/client/mod.ts";
 import { run } from "../../../../tools/release/npm_package.ts";
 import { npmProgram } from "../../../runtimes/npm_program.ts";
-import { RUNTIMES, runtimesIgnored } from "../../../runtimes/runtimes.ts";
+import { node, RUNTIMES, runtimesIgnored } from "../../../runtimes/runtimes.ts";
 import { installedPackage } from "../../../support/bundle_program.ts";
 import { IS_PACKED } from "../../../support/packed.ts";
 import { SEED } from "../../../support/seed.ts";
@@ -52,6 +52,13 @@ Deno.test("Node, Bun and Deno share a SQLite file", { ignore: runtimesIgnored },
       assertMatch(await run(runtimes[at], [program, "suite", newPath()]), /^\d\d passed/);
     });
   }
+  await t.step("Node opens a paged store without permission to start a program", async () => {
+    const flags = ["--permission", "--allow-fs-read=*", "--allow-fs-write=*"];
+    const path = newPath();
+    await run(await node(), [...flags, program, "paged", path, "2"]);
+    await using store = await openStore({ database: sqliteDatabase(path, { paged: true }) });
+    assertEquals((await store.client.get("count"))?.text(), "2");
+  });
   await t.step("processes that create the file at once count under one lock", async () => {
     const path = newPath();
     const oldDeno = await npmProgram("@deno/linux-x64-glibc", "2.5.6", "deno");

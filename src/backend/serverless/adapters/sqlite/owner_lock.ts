@@ -15,6 +15,8 @@ import { hasReserve, inUseError, reserveOf } from "./sole_owner.ts";
 
 /** On Node.js, each attempt starts a program. */
 const RETRY_MS = 100;
+/** Another user owns the reserve, or Node.js may start no program. */
+const DENIED: readonly string[] = ["EACCES", "ERR_ACCESS_DENIED"];
 const NO_LOCK: HeldLock = { close() {} };
 
 /** @throws {DatabaseRejectedError} if a paged store keeps the file open */
@@ -42,8 +44,8 @@ async function lockReserve(path: string, mode: LockMode): Promise<HeldLock> {
       await setTimeout(RETRY_MS);
     }
   } catch (error) {
-    // SQLite's locks remain if the platform has no flock, or another user owns the reserve.
-    if (error instanceof StorageError || codeOf(error) === "EACCES") return NO_LOCK;
+    // SQLite's own locks remain if this process cannot take a flock.
+    if (error instanceof StorageError || DENIED.includes(codeOf(error))) return NO_LOCK;
     throw error;
   }
 }
