@@ -29,9 +29,7 @@ export async function storeNeeds(
     case "sqlite": {
       const { lockFileOf } = await import("../../backend/serverless/adapters/sqlite/files.ts");
       const files = ["", "-journal", "-probe", "-reserve"].map((suffix) => location + suffix);
-      // SQLite keeps its journal beside the target of a link, as the lock file is.
-      const lockFile = lockFileOf(location);
-      return readWrite(lockFile, lockFile.replace(/-lock$/, "-journal"), ...files);
+      return readWrite(lockFileOf(location), ...files);
     }
     case "bucket":
       return await bucketNeeds(environment);
