@@ -142,3 +142,14 @@ Deno.test("deno task start confines each member to its own directory", {
     assert(!/ -A | --allow-(run|ffi|all)/.test(line), line);
   }
 });
+
+Deno.test("a confined server creates a --secure-dir outside its data directory", async () => {
+  const dir = tempDirectory();
+  const [client, peer] = freePorts(2).map((port) => `https://127.0.0.1:${port}`);
+  const paths = ["--data-dir", `${dir}/data`, "--secure-dir", `${dir}/keys`];
+  const urls = ["--listen-client-urls", client, "--listen-peer-urls", peer];
+  await using server = new Task("ready to serve", "kvorum", "serve", "--secure", ...paths, ...urls);
+  await server.ready();
+  assertEquals([...Deno.readDirSync(dir)].map(({ name }) => name).sort(), ["data", "keys"]);
+  assertStringIncludes(Deno.readTextFileSync(`${dir}/keys/ca.pem`), "BEGIN CERTIFICATE");
+});

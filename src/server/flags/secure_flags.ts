@@ -21,11 +21,16 @@ export const SECURE_FLAGS: readonly ServeFlag[] = [
     "join",
     "Join a --secure cluster with the invitation that `kvorum invite` prints.",
   ),
-  OWN.with({ needs: (path) => readWrite(path) }).text(
+  OWN.with({ needs: (path) => path === "" ? {} : readWrite(path, draftsOf(path)) }).text(
     "secure-dir",
     "Directory of the generated certificates and keys. Default: DATA-DIR/secure",
   ),
 ];
+
+/** Where a secure folder is prepared. The name is fixed, so that the sandbox can grant it. */
+export function draftsOf(secureDir: string): string {
+  return `${secureDir.replace(/[/\\]+$/, "")}.drafts`;
+}
 
 /** The parsed flags of automatic security. */
 export interface SecureSettings {

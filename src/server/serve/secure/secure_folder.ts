@@ -1,13 +1,14 @@
 /** The `secure` folder of a member, which holds its certificates, keys and first password. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
-import { readFile, rm, unlink } from "node:fs/promises";
+import { readFile, rm, rmdir, unlink } from "node:fs/promises";
 import {
   makeDirectories,
   renameDurably,
   writeAtomically,
 } from "../../../storage/file/durable_files.ts";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
+import { draftsOf } from "../../flags/secure_flags.ts";
 import { isFor, isWithinValidity, namesOf } from "../../../net/tls/certificate_rules.ts";
 import { DAY_MS, issueCertificate, readIssuer } from "../../../net/tls/certificate.ts";
 import { parseCertificate } from "../../../net/x509/x509.ts";
@@ -80,7 +81,8 @@ export class SecureFolder {
     { cert, key }: Authority,
     others: Readonly<Record<string, string>> = {},
   ): Promise<void> {
-    const draft = `${this.path}.${crypto.randomUUID()}`;
+    const drafts = draftsOf(this.path);
+    const draft = `${drafts}/${crypto.randomUUID()}`;
     try {
       await makeDirectories(draft);
       const files = { "ca.pem": cert, "ca-key.pem": key, ...others };
@@ -92,6 +94,9 @@ export class SecureFolder {
       if (existsSync(draft)) await retryWhileInUse(() => rm(draft, { recursive: true }));
       if (await this.authority() !== null) return;
       throw new CommandError(`Cannot create ${this.path}: ${reasonOf(error)}`);
+    } finally {
+      // deno-lint-ignore kvorum/no-silent-catch -- another process may use it, or have removed it
+      await rmdir(drafts).catch(() => {});
     }
   }
 
