@@ -367,7 +367,7 @@ Deno.test("a program that succeeds may leave a background process", async () => 
   assertEquals(job.read("server.signals"), "");
 });
 
-Deno.test("a failed release keeps the exit code of a lock's program", async () => {
+Deno.test("a failed release fails the command, which prints its program's exit code", async () => {
   await Promise.all([0, 7].map(async (code) => {
     await using job = startJob(`sh tool.sh child; exit ${code}`, {
       flags: ["--command-timeout=10s"],
@@ -375,8 +375,9 @@ Deno.test("a failed release keeps the exit code of a lock's program", async () =
     await job.pidOf("child");
     await job.stopServer();
     job.finish();
-    assertEquals(await job.code, code);
+    assertEquals(await job.code, 1);
     await until(() => job.output.includes("kvorum: Cannot release job"));
+    await until(() => job.output.includes(`code ${code}`));
   }));
 });
 
