@@ -1,5 +1,4 @@
 /** Hashes of large data. The runtime's own are several times faster than the portable ones. */
-import { md5 as portableMd5 } from "@noble/hashes/legacy.js";
 import { sha256, type StreamingHash } from "../base/sha256.ts";
 
 /**
@@ -11,23 +10,22 @@ interface WorkersCrypto {
   ) => WritableStream<Uint8Array> & { readonly digest: Promise<ArrayBuffer> };
 }
 
+interface NodeHash {
+  update(bytes: Uint8Array): unknown;
+  digest(): Uint8Array;
+}
+
 interface NodeCrypto {
-  createHash(algorithm: string): { update(bytes: Uint8Array): unknown; digest(): Uint8Array };
+  createHash(algorithm: string): NodeHash;
 }
 
 interface Globals {
   readonly process?: { getBuiltinModule?(name: string): NodeCrypto | undefined };
 }
 
-function nodeHash(algorithm: string): ReturnType<NodeCrypto["createHash"]> | undefined {
+/** Starts a hash of `node:crypto`, if the runtime has that module. */
+export function nodeHash(algorithm: string): NodeHash | undefined {
   return (globalThis as Globals).process?.getBuiltinModule?.("node:crypto")?.createHash(algorithm);
-}
-
-/** The checksum by which S3 verifies an upload. */
-export function md5(bytes: Uint8Array): Uint8Array {
-  const hash = nodeHash("md5") ?? portableMd5.create();
-  hash.update(bytes);
-  return hash.digest();
 }
 
 /** Starts a hash of data that arrives in pieces. */

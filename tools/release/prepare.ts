@@ -23,7 +23,6 @@ const NOT_IMPORTED = [
   /^bcryptjs\/umd$/,
   /^comlink\/.*\.min\./,
   /^idb-keyval\/dist\/(compat|umd)\./,
-  /^js-base64\/base64\.js$/,
   /^@noble\/hashes\/(argon2|_?blake|sha3|scrypt|eskdf|webcrypto)/,
 ];
 /** The last line of a script that has a source map. */

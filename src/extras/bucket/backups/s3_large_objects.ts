@@ -1,5 +1,5 @@
 import { decodeUtf8, encodeUtf8 } from "../../../base/utf8.ts";
-import { md5 } from "../../../platform/hashes.ts";
+import { md5 } from "../md5.ts";
 import { encodeBase64 } from "../../../proto/base64.ts";
 import { S3Connection, type S3Request, type S3Response } from "../s3_connection.ts";
 import { elementOf, errorOf } from "../s3_errors.ts";
