@@ -75,12 +75,15 @@ Deno.test("kvorum snapshot saves a running cluster, and restores a new one from 
     });
   }
   await Promise.all(servers.map((server) => server.line("ready to serve")));
+  const revisions = new Set();
   for (const server of servers) {
     const found = await server.call<RangeResponse>("/v3/kv/range", ALL);
     assertEquals(found?.kvs, expected?.kvs);
-    assertEquals(Number(found?.header.revision), Number(expected?.header.revision) + 1e9);
+    revisions.add(found?.header.revision);
+    assert(Number(found?.header.revision) > Number(expected?.header.revision) + 1e9);
     assert(found?.header.cluster_id !== expected?.header.cluster_id);
   }
+  assertEquals(revisions.size, 1, "The members agree on the revision that they skip to");
   const put = await servers[0].call("/v3/kv/put", { key: btoa("key 1"), value: btoa("new") });
   assert(put !== null);
   const old = await servers[1].call<RangeResponse>("/v3/kv/range", {
