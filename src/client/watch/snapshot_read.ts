@@ -1,5 +1,5 @@
 /** Reads the keys that a new watch continues from. */
-import { keyAfter } from "../../base/bytes.ts";
+import { isFromKey, keyAfter } from "../../base/bytes.ts";
 import { create } from "../../proto/codec.ts";
 import { KV } from "../../proto/kv.ts";
 import { WATCH, WatchCreateRequest, type WatchResponse } from "../../proto/watch.ts";
@@ -65,7 +65,7 @@ export async function readSnapshot(
 /** The end of a range of several keys. A single zero byte means that it has none. */
 function endOf(range: KeyRange): { readonly to?: Uint8Array } {
   const { rangeEnd } = toInterval(range);
-  return rangeEnd.length === 1 && rangeEnd[0] === 0 ? {} : { to: rangeEnd };
+  return isFromKey(rangeEnd) ? {} : { to: rangeEnd };
 }
 
 /**

@@ -1,13 +1,8 @@
-import { compareBytes, keyAfter } from "../../base/bytes.ts";
+import { compareBytes, isFromKey, keyAfter } from "../../base/bytes.ts";
 
 /** Whether a range end is empty, which selects a single key. */
 export function isSingleKey(rangeEnd: Uint8Array): boolean {
   return rangeEnd.length === 0;
-}
-
-/** Whether a range end is a single zero byte, which selects all keys from the start key on. */
-export function isFromKey(rangeEnd: Uint8Array): boolean {
-  return rangeEnd.length === 1 && rangeEnd[0] === 0;
 }
 
 /** The half-open interval [`start`, `end`). A null `end` is unbounded. */

@@ -1,12 +1,6 @@
 import { partitionPoint } from "../../base/binary_search.ts";
-import { compareBytes, keyAfter } from "../../base/bytes.ts";
-import {
-  isFromKey,
-  isSingleKey,
-  type KeyInterval,
-  keyInterval,
-  type KeyRange,
-} from "./key_interval.ts";
+import { compareBytes, isFromKey, keyAfter } from "../../base/bytes.ts";
+import { isSingleKey, type KeyInterval, keyInterval, type KeyRange } from "./key_interval.ts";
 
 /**
  * The interval of one key. Its end is made on demand: allocating it dominates building a large set.

@@ -1,9 +1,9 @@
 /** Detects keys that a transaction writes twice. */
 import { partitionPoint } from "../../base/binary_search.ts";
-import { compareBytes, equalBytes, latin1 } from "../../base/bytes.ts";
+import { compareBytes, equalBytes, isFromKey, latin1 } from "../../base/bytes.ts";
 import type { DeleteRangeRequest, RequestOp } from "../../proto/kv.ts";
 import { IntervalTree } from "./watch/interval_tree.ts";
-import { isFromKey, isSingleKey, keyInterval } from "./key_interval.ts";
+import { isSingleKey, keyInterval } from "./key_interval.ts";
 
 /** All writes of a list of operations, in any branch of its nested transactions. */
 interface Writes {

@@ -1,8 +1,9 @@
 import { assert } from "../../base/assert.ts";
+import { isFromKey } from "../../base/bytes.ts";
 import { TXN_READ_KEYS_MAX, WRITE_UNITS_MAX } from "../../base/limits.ts";
 import { ComparePass, compareUnits } from "./compare.ts";
 import { IntervalTree } from "./watch/interval_tree.ts";
-import { isFromKey, isSingleKey, keyInterval } from "./key_interval.ts";
+import { isSingleKey, keyInterval } from "./key_interval.ts";
 import type * as etcd from "./results.ts";
 import { type MvccReason, NO_LEASE, type OpResult, type TxnResult } from "./results.ts";
 import { keysToRead, RangePass } from "./range_pass.ts";

@@ -2,7 +2,7 @@
  * The keys and leases that requests can observe or change, and which of them are due for expiry.
  */
 import { MalformedBytesError } from "../../base/byte_reader.ts";
-import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes, isFromKey } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import { decode } from "../../proto/codec.ts";
 import { type Command, CommandKind, isWithheldBody } from "../../proto/command.ts";
@@ -10,7 +10,7 @@ import { NextRequest } from "../../proto/jobs.ts";
 import { ExtendedTxnRequest, outlineOfTxn } from "../../proto/keys.ts";
 import { DeleteRangeRequest, PutRequest, type RequestOp, TxnRequest } from "../../proto/kv.ts";
 import { LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest } from "../../proto/lease.ts";
-import { isFromKey, isSingleKey, keyInterval, type KeyRange } from "../mvcc/key_interval.ts";
+import { isSingleKey, keyInterval, type KeyRange } from "../mvcc/key_interval.ts";
 import { NO_LEASE } from "../mvcc/results.ts";
 import { outlineOfNext } from "./jobs/queue_keys.ts";
 import type { Machine } from "./machine.ts";

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES, startsWith } from "../../base/bytes.ts";
 import { keyToText } from "../../base/key_text.ts";
 import {
   DATABASE_ID_BYTES,
@@ -7,7 +7,6 @@ import {
 } from "../../core/state_machine/databases/layout.ts";
 import { decodeKey } from "../../extras/deno_kv/keys.ts";
 import type { KvKeyPart } from "../../extras/deno_kv/types.ts";
-import { startsWith } from "../keys/key_listing.ts";
 
 const ENTRIES = entriesPrefix(EMPTY_BYTES);
 /** One part of a key as `keyText` writes it, and the comma after it. */

@@ -1,11 +1,10 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { equalBytes, prefixEnd } from "../../base/bytes.ts";
+import { equalBytes, startsWith } from "../../base/bytes.ts";
 import { formatBytes } from "../../base/format_bytes.ts";
 import { keyToText } from "../../base/key_text.ts";
 import { JOURNAL_LEVEL } from "../../base/level.ts";
 import { keepChanges, listJournals } from "../../client/journal/keep_changes.ts";
-import { contains } from "../../client/kv/key_range.ts";
 import { status } from "../../client/mod.ts";
 import type { KeyContext } from "../keys/key_context.ts";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
@@ -16,10 +15,6 @@ import { Question } from "../ui/question.tsx";
 const RAISES_LEVEL =
   `A journal raises the store to feature level ${JOURNAL_LEVEL}. That rules out ` +
   "a rollback, and shortens a cluster's default history. Turn it on?";
-
-function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
-  return contains({ key: prefix, rangeEnd: prefixEnd(prefix) }, key);
-}
 
 /** Lets root turn the open folder's journal on and off, and links to the journals that overlap. */
 export function JournalSwitch({ context }: { readonly context: KeyContext }): VNode {

@@ -1,5 +1,6 @@
 import type { VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { startsWith } from "../../base/bytes.ts";
 import {
   checkKeyFileSize,
   type KeyFile,
@@ -13,7 +14,6 @@ import { reasonOf, useAttempt, useQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { formatExact, plural } from "../ui/units.ts";
 import { KeyList } from "./key_list.tsx";
-import { startsWith } from "./key_listing.ts";
 import { keyToText, textToKey } from "../../base/key_text.ts";
 import type { PrefixDialogProps } from "./prefix_dialogs.tsx";
 

@@ -1,5 +1,4 @@
 /** Lists and searches keys page by page, without values, inside the ranges that a user may read. */
-import { equalBytes } from "../../base/bytes.ts";
 import { decodeUtf8 } from "../../base/utf8.ts";
 import { childrenOf, type FolderChild } from "../../client/browse/list_folder.ts";
 import { keyAfter } from "../../extras/jobs/layout/queue_items.ts";
@@ -86,11 +85,6 @@ export async function readKeys(
   const kvs: KeyValue[] = [];
   for await (const page of scanKeys(client, clip(spans, { from }), { limit })) kvs.push(...page);
   return kvs;
-}
-
-/** Whether a key has a prefix. */
-export function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
-  return equalBytes(key.subarray(0, prefix.length), prefix);
 }
 
 /**

@@ -1,13 +1,13 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { compareBytes, EMPTY_BYTES, equalBytes, latin1 } from "../../base/bytes.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes, latin1, startsWith } from "../../base/bytes.ts";
 import { folderOf } from "../../client/browse/list_folder.ts";
 import { clip, INTERNAL_KEYS, readableRanges, type Span } from "../session/permitted_ranges.ts";
 import { useQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { formatExact } from "../ui/units.ts";
 import type { KeyContext } from "./key_context.ts";
-import { countKeys, folderPage, type Row, startsWith } from "./key_listing.ts";
+import { countKeys, folderPage, type Row } from "./key_listing.ts";
 import { keyToText } from "../../base/key_text.ts";
 
 /** A chain of folders with one entry each opens automatically, down to this depth. */

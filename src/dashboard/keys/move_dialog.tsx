@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { concatBytes, latin1 } from "../../base/bytes.ts";
+import { concatBytes, latin1, startsWith } from "../../base/bytes.ts";
 import { readableRanges } from "../session/permitted_ranges.ts";
 import { Dialog } from "../ui/dialog.tsx";
 import { reasonOf, useAttempt } from "../ui/hooks.ts";
@@ -8,7 +8,7 @@ import { Problem } from "../ui/problem.tsx";
 import { plural } from "../ui/units.ts";
 import type { KeyContext } from "./key_context.ts";
 import { KeyList } from "./key_list.tsx";
-import { countKeys, startsWith } from "./key_listing.ts";
+import { countKeys } from "./key_listing.ts";
 import { moveKeys, type NamePair, NamesTakenError, NeedsStepsError, planMove } from "./key_move.ts";
 import { keyToText, textToKey } from "../../base/key_text.ts";
 import { submitHandler } from "../ui/forms.ts";

@@ -1,12 +1,12 @@
 import { assert } from "../../../base/assert.ts";
-import { compareBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
+import { compareBytes, EMPTY_BYTES, isFromKey } from "../../../base/bytes.ts";
 import {
   WATCH_QUEUE_BYTES_MAX,
   WATCH_QUEUE_RESPONSES_MAX,
   WATCHES_PER_STREAM_MAX,
 } from "../../../base/limits.ts";
 import { type StepBudget, unlimited } from "../../../base/step_budget.ts";
-import { isFromKey, isSingleKey, keyInterval } from "../key_interval.ts";
+import { isSingleKey, keyInterval } from "../key_interval.ts";
 import type { Event } from "../results.ts";
 import type { Backlog, WaitingStream } from "./backlog.ts";
 import type { CompactedRecords } from "./compacted_records.ts";

@@ -5,6 +5,7 @@
  */
 import { ByteReader, MalformedBytesError } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
+import { viewOf } from "../../../base/bytes.ts";
 
 const HEADER = 0xff;
 /**
@@ -90,8 +91,4 @@ export function writeV8Number(value: number | bigint): Uint8Array {
   writer.varint(2 * words.length * WORD_BYTES + (value < 0n ? 1 : 0));
   for (const word of words) writer.uint64(word);
   return writer.copy();
-}
-
-function viewOf({ buffer, byteOffset, byteLength }: Uint8Array): DataView {
-  return new DataView(buffer, byteOffset, byteLength);
 }

@@ -42,8 +42,3 @@ export function metaChecksum(page: Uint8Array): bigint {
   }
   return hash;
 }
-
-/** A view of exactly these bytes. */
-export function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-}

@@ -1,5 +1,5 @@
 import { MalformedBytesError } from "../../../base/byte_reader.ts";
-import { compareBytes, latin1 } from "../../../base/bytes.ts";
+import { compareBytes, latin1, viewOf } from "../../../base/bytes.ts";
 import {
   BUCKET_BYTES,
   ELEMENT_BYTES,
@@ -10,7 +10,6 @@ import {
   PageKind,
   type Pair,
   VERSION,
-  viewOf,
 } from "./bolt_format.ts";
 
 /** Random access to a file, so that it need not fit in memory. */

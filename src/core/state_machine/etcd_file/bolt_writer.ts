@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, viewOf } from "../../../base/bytes.ts";
 import { encodeUtf8 } from "../../../base/utf8.ts";
 import {
   BUCKET_BYTES,
@@ -11,7 +11,6 @@ import {
   PageKind,
   type Pair,
   VERSION,
-  viewOf,
 } from "./bolt_format.ts";
 
 const PAGE_BYTES = 4_096;

@@ -1,7 +1,7 @@
 /** The contents of etcd's buckets. Ref: etcd server/storage/schema and server/lease/leasepb. */
 import { ByteWriter } from "../../../base/byte_writer.ts";
+import { viewOf } from "../../../base/bytes.ts";
 import { defineMessage, int64, int64Id } from "../../../proto/schema.ts";
-import { viewOf } from "./bolt_format.ts";
 import { fail } from "./bolt_reader.ts";
 
 /**

@@ -10,7 +10,14 @@
 import { partitionPoint } from "../../../base/binary_search.ts";
 import type { ByteReader } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
-import { compareBytes, EMPTY_BYTES, equalBytes, prefixEnd } from "../../../base/bytes.ts";
+import {
+  compareBytes,
+  EMPTY_BYTES,
+  equalBytes,
+  isFromKey,
+  prefixEnd,
+  startsWith,
+} from "../../../base/bytes.ts";
 import { JOURNAL_LEVEL } from "../../../base/level.ts";
 import { encodeUtf8 } from "../../../base/utf8.ts";
 import { CommandKind } from "../../../proto/command.ts";
@@ -23,7 +30,7 @@ import {
   type KeepResponse,
 } from "../../../proto/journal.ts";
 import type { ChangeStamp } from "../../../proto/stamp.ts";
-import { isFromKey, isSingleKey, type KeyRange } from "../../mvcc/key_interval.ts";
+import { isSingleKey, type KeyRange } from "../../mvcc/key_interval.ts";
 import type { MvccStore, StoreListener } from "../../mvcc/store.ts";
 import type { SnapshotPart } from "../machine_snapshot.ts";
 import type { Reason } from "../result.ts";
@@ -205,10 +212,4 @@ function writeJournals(writer: ByteWriter, level: number, journals: readonly Jou
   if (level < JOURNAL_LEVEL) return;
   writer.varint(journals.length);
   for (const journal of journals) journal.write(writer);
-}
-
-function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
-  if (key.length < prefix.length) return false;
-  for (let i = 0; i < prefix.length; i++) if (key[i] !== prefix[i]) return false;
-  return true;
 }

@@ -1,6 +1,6 @@
 /** The flag `--expire`, which gives entries the expiry times that a URL does not show. */
 import { CommandError } from "../../../base/command_error.ts";
-import { equalBytes } from "../../../base/bytes.ts";
+import { startsWith } from "../../../base/bytes.ts";
 import { encodeKey } from "../../../extras/deno_kv/keys.ts";
 import { partsOf } from "../../flags/flags.ts";
 import { parseDurationMs } from "../../flags/values.ts";
@@ -62,5 +62,5 @@ function parseRule(rule: string, nowMs: number): ExpiryRule {
 }
 
 function hasPrefix(key: Uint8Array, prefix: Uint8Array): boolean {
-  return equalBytes(key.subarray(0, prefix.length), prefix) && key[prefix.length] !== ESCAPE;
+  return startsWith(key, prefix) && key[prefix.length] !== ESCAPE;
 }

@@ -1,7 +1,7 @@
 /** Recognizes a snapshot by its first bytes, and expands one that a backup job has compressed. */
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
-import { concatBytes, equalBytes, latin1 } from "../../../base/bytes.ts";
+import { concatBytes, latin1, startsWith } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/error_message.ts";
 import { isBoltFile } from "../../../core/state_machine/etcd_file/bolt_reader.ts";
 import { SNAPSHOT_MAGIC } from "../../../core/state_machine/snapshot_file.ts";
@@ -60,7 +60,7 @@ export function startsEncrypted(start: Uint8Array): boolean {
 
 /** Whether these are the first bytes of an uncompressed snapshot in Kvorum's format. */
 export function startsSnapshot(start: Uint8Array): boolean {
-  return equalBytes(start.subarray(0, SNAPSHOT_MAGIC.length), SNAPSHOT_MAGIC);
+  return startsWith(start, SNAPSHOT_MAGIC);
 }
 
 function compressionOf(start: Uint8Array): string | undefined {
