@@ -1,4 +1,5 @@
 /** The errors that a client throws. */
+import { GrpcCode } from "../base/rpc_error.ts";
 import { type Condition, reportsCondition } from "../proto/conditions.ts";
 import { brand } from "./realms.ts";
 
@@ -22,25 +23,7 @@ export type ErrorCode =
   | "UNAUTHENTICATED";
 
 /** The codes by their gRPC number. A failure with status 0 (OK) is `UNKNOWN`. */
-const CODES: readonly ErrorCode[] = [
-  "UNKNOWN",
-  "CANCELLED",
-  "UNKNOWN",
-  "INVALID_ARGUMENT",
-  "DEADLINE_EXCEEDED",
-  "NOT_FOUND",
-  "ALREADY_EXISTS",
-  "PERMISSION_DENIED",
-  "RESOURCE_EXHAUSTED",
-  "FAILED_PRECONDITION",
-  "ABORTED",
-  "OUT_OF_RANGE",
-  "UNIMPLEMENTED",
-  "INTERNAL",
-  "UNAVAILABLE",
-  "DATA_LOSS",
-  "UNAUTHENTICATED",
-];
+const CODES = /* @__PURE__ */ Object.keys(GrpcCode).with(0, "UNKNOWN") as readonly ErrorCode[];
 
 /** Options of a {@linkcode KvorumError}. */
 export interface KvorumErrorOptions extends ErrorOptions {

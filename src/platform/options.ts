@@ -67,6 +67,12 @@ export function checkOptions<O extends object>(
   return fields as O;
 }
 
+/** @throws {TypeError} unless the option `name` is an integer from `min` to `max` */
+export function checkInteger(name: string, value: number, min: number, max: number): void {
+  if (Number.isInteger(value) && value >= min && value <= max) return;
+  throw new TypeError(`Invalid option ${name}: must be an integer from ${min} to ${max}`);
+}
+
 function namesOf(list: object): string {
   return Object.keys(list).join(", ");
 }

@@ -3,7 +3,7 @@ import {
   type CertificateRequest,
   issueCertificate,
 } from "../../src/net/tls/certificate.ts";
-import { der, Tag } from "../../src/net/x509/der.ts";
+import { der, Tag } from "../../src/base/der.ts";
 import type { TlsFiles } from "../../src/net/tls/settings.ts";
 
 const DAY_MS = 86_400_000;

@@ -1,3 +1,5 @@
+import { type ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
+
 /** The kinds of log entry. */
 export const EntryKind = {
   /** The empty entry that a leader appends at the start of its term (Raft §8). */
@@ -9,6 +11,13 @@ export const EntryKind = {
 } as const;
 /** One of the values of {@linkcode EntryKind}. */
 export type EntryKind = typeof EntryKind[keyof typeof EntryKind];
+
+/** Reads the byte that gives an entry's kind, on disk and between members. */
+export function readEntryKind(reader: ByteReader): EntryKind {
+  const kind = reader.byte();
+  if (kind <= EntryKind.Configuration) return kind as EntryKind;
+  throw new MalformedBytesError(`Cannot read an entry: unknown kind ${kind}`);
+}
 
 /** An immutable entry of the replicated log. */
 export interface Entry {

@@ -38,6 +38,19 @@ export function writeMember(writer: ByteWriter, member: MemberRecord): void {
   writer.bytes(member.instanceId);
 }
 
+/** Encodes a list of members. */
+export function writeMembers(writer: ByteWriter, members: readonly MemberRecord[]): void {
+  writer.varint(members.length);
+  for (const member of members) writeMember(writer, member);
+}
+
+/** Reads what {@linkcode writeMembers} wrote. */
+export function readMembers(reader: ByteReader): MemberRecord[] {
+  const members: MemberRecord[] = [];
+  for (let left = reader.varint(); left > 0; left--) members.push(readMember(reader));
+  return members;
+}
+
 /** Reads what {@linkcode writeMember} wrote. */
 export function readMember(reader: ByteReader): MemberRecord {
   return {

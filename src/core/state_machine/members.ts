@@ -2,7 +2,8 @@ import { assert } from "../../base/assert.ts";
 import { type ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
 import type { ByteWriter } from "../../base/byte_writer.ts";
 import { formatId, type MemberId } from "../../base/ids.ts";
-import { type MemberAttributes, type MemberRecord, readMember, writeMember } from "./member.ts";
+import { sortedIds } from "../raft/configuration.ts";
+import { type MemberAttributes, type MemberRecord, readMembers, writeMembers } from "./member.ts";
 import type { MembershipChange } from "./membership_change.ts";
 import type { Reason } from "./result.ts";
 
@@ -24,7 +25,7 @@ export class MembersTable {
 
   /** All members, by ascending ID. */
   list(): MemberRecord[] {
-    return [...this.#members.values()].sort((a, b) => compareIds(a.id, b.id));
+    return sortedIds(this.#members.keys()).map((id) => this.#members.get(id)!);
   }
 
   /** The member with this ID. */
@@ -145,9 +146,8 @@ export class MembersTable {
 
   /** Writes the whole table, by ascending ID. */
   snapshot(writer: ByteWriter): void {
-    writer.varint(this.#members.size);
-    for (const member of this.list()) writeMember(writer, member);
-    const removed = [...this.#removed].sort(compareIds);
+    writeMembers(writer, this.list());
+    const removed = sortedIds(this.#removed);
     writer.varint(removed.length);
     for (const id of removed) writer.uint64(id);
   }
@@ -155,8 +155,7 @@ export class MembersTable {
   /** Replaces the table with what `snapshot` wrote. */
   restore(reader: ByteReader): void {
     this.clear();
-    for (let left = reader.varint(); left > 0; left--) {
-      const member = readMember(reader);
+    for (const member of readMembers(reader)) {
       if (this.#members.has(member.id)) {
         throw new MalformedBytesError(
           `Cannot restore member ${formatId(member.id)}: duplicate ID`,
@@ -166,8 +165,4 @@ export class MembersTable {
     }
     for (let left = reader.varint(); left > 0; left--) this.#removed.add(reader.uint64());
   }
-}
-
-function compareIds(a: MemberId, b: MemberId): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }

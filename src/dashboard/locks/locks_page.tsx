@@ -5,6 +5,7 @@ import { encodeUtf8 } from "../../base/utf8.ts";
 import { LEASES_POLL_MS } from "../leases/leases.ts";
 import type { PageProps } from "../page_props.ts";
 import { readableRanges } from "../session/permitted_ranges.ts";
+import { submitHandler } from "../ui/forms.ts";
 import { usePolledQuery } from "../ui/hooks.ts";
 import { pageOf, Pager } from "../ui/pager.tsx";
 import { hrefOf } from "../ui/route.ts";
@@ -24,6 +25,9 @@ function Locks({ client, principal, params }: PageProps): VNode {
       ? await findLocks(client, readableRanges({ all: true }, principal), page, signal)
       : { ...pageOf(await lookUpLocks(client, name), page), hasBinaryNames: false };
   const { data, problem } = usePolledQuery(read, [client, principal, name, page], LEASES_POLL_MS);
+  const openByName = submitHandler((field) => {
+    location.hash = hrefOf("locks", { name: field("lock") || undefined });
+  });
   return (
     <main>
       <section class="leases locks" aria-labelledby="locks-title">
@@ -56,12 +60,6 @@ function Locks({ client, principal, params }: PageProps): VNode {
       </section>
     </main>
   );
-}
-
-function openByName(event: SubmitEvent): void {
-  event.preventDefault();
-  const name = String(new FormData(event.currentTarget as HTMLFormElement).get("lock"));
-  location.hash = hrefOf("locks", { name: name || undefined });
 }
 
 function Queue({ name, contenders, more }: LockQueue): VNode {

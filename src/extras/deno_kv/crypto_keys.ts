@@ -2,7 +2,7 @@
  * Converts between a `CryptoKey` and the record in which Deno stores one.
  * Ref: deno, ext/crypto/make_key.rs.
  */
-import { concatBytes } from "../../base/bytes.ts";
+import { der, Tag } from "../../base/der.ts";
 
 /** What Deno stores of a `CryptoKey`. */
 export interface KeyRecord {
@@ -29,8 +29,6 @@ const CURVE_ARCS: ReadonlyMap<string, number> = new Map([
 ]);
 /** The algorithm identifier `rsaEncryption`, in DER. Ref: RFC 8017 §A.1. */
 const RSA = Uint8Array.of(48, 13, 6, 9, 42, 134, 72, 134, 247, 13, 1, 1, 1, 5, 0);
-/** The DER tags that key formats need. */
-const [INTEGER, BIT_STRING, OCTET_STRING, OBJECT_ID, SEQUENCE] = [2, 3, 4, 6, 48];
 
 /** The record of each key that was read, so that a changed value can be stored with its key. */
 const records = new WeakMap<object, KeyRecord>();
@@ -64,13 +62,13 @@ async function standardFormOf({ keyType, algorithm, keyData }: KeyRecord): Promi
   if (keyData instanceof Uint8Array) {
     const arc = CURVE_ARCS.get(algorithm.name);
     if (keyType !== "private" || arc === undefined) return ["raw", keyData];
-    const curve = der(SEQUENCE, der(OBJECT_ID, Uint8Array.of(43, 101, arc)));
-    return ["pkcs8", pkcs8Of(curve, der(OCTET_STRING, keyData))];
+    const curve = der(Tag.Sequence, der(Tag.ObjectIdentifier, Uint8Array.of(43, 101, arc)));
+    return ["pkcs8", pkcs8Of(curve, der(Tag.OctetString, keyData))];
   }
   const isRsa = algorithm.name.startsWith("RSA");
   const { type, data } = keyData;
   if (type === "public" && isRsa) {
-    return ["spki", der(SEQUENCE, RSA, der(BIT_STRING, Uint8Array.of(0), data))];
+    return ["spki", der(Tag.Sequence, RSA, der(Tag.BitString, Uint8Array.of(0), data))];
   }
   if (type !== "private") return ["raw", data];
   const pkcs8 = isRsa ? pkcs8Of(RSA, data) : data;
@@ -91,13 +89,10 @@ async function publicPartOf(pkcs8: Uint8Array, algorithm: Algorithm): Promise<Ui
 
 /** Ref: RFC 5208 §5. */
 function pkcs8Of(algorithm: Uint8Array, key: Uint8Array): Uint8Array {
-  return der(SEQUENCE, der(INTEGER, Uint8Array.of(0)), algorithm, der(OCTET_STRING, key));
-}
-
-/** One DER element. A stored value is too small for a length of more than two bytes. */
-function der(tag: number, ...parts: Uint8Array[]): Uint8Array {
-  const body = concatBytes(parts);
-  const { length } = body;
-  const size = length < 128 ? [length] : length < 256 ? [129, length] : [130, length >> 8, length];
-  return concatBytes([Uint8Array.of(tag, ...size), body]);
+  return der(
+    Tag.Sequence,
+    der(Tag.Integer, Uint8Array.of(0)),
+    algorithm,
+    der(Tag.OctetString, key),
+  );
 }

@@ -4,7 +4,7 @@ import type { ByteWriter } from "../../base/byte_writer.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { Configuration } from "../../core/raft/configuration.ts";
-import { type Entry, entryBytes, EntryKind } from "../../core/raft/entry.ts";
+import { type Entry, entryBytes, readEntryKind } from "../../core/raft/entry.ts";
 import type { AppendMessage, Message } from "../../core/raft/message.ts";
 import type { SnapshotMeta } from "../../core/raft/snapshot.ts";
 import { readCount, readFlags } from "./frame.ts";
@@ -174,18 +174,6 @@ function readAppend(reader: ByteReader, from: MemberId, to: MemberId, term: numb
     entries.push({ term: entryTerm, index, kind, data });
   }
   return { type: "append", from, to, term, prevIndex, prevTerm, entries, commit };
-}
-
-function readEntryKind(reader: ByteReader): EntryKind {
-  const kind = reader.byte();
-  switch (kind) {
-    case EntryKind.Empty:
-    case EntryKind.Command:
-    case EntryKind.Configuration:
-      return kind;
-    default:
-      throw new MalformedBytesError(`Cannot read an entry of the kind ${kind}`);
-  }
 }
 
 /** Reads what {@linkcode writeSnapshotMeta} wrote. */

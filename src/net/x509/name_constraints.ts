@@ -1,7 +1,7 @@
 /** The names that a CA may certify. Ref: RFC 5280 §4.2.1.10. */
 import { isIP } from "node:net";
 import { equalBytes } from "../../base/bytes.ts";
-import { type DerValue, readDer, readOne, Tag } from "./der.ts";
+import { type DerValue, readDer, readOne, Tag } from "../../base/der.ts";
 import { isValidFor, normalName } from "./host_names.ts";
 import { decodeAscii } from "./strings.ts";
 import { NameTag, type ParsedCertificate } from "./x509.ts";

@@ -1,6 +1,6 @@
 /** Certificate revocation lists. As in etcd, the file is trusted and signatures are not checked. */
 import { toHex } from "../../base/hex.ts";
-import { contentOf, readDer, Tag } from "./der.ts";
+import { contentOf, readDer, Tag } from "../../base/der.ts";
 import { readPem } from "./pem.ts";
 import { type ParsedCertificate, serialOf } from "./x509.ts";
 

@@ -3,7 +3,7 @@ import { messageOf } from "../../base/error_message.ts";
 import { toHex } from "../../base/hex.ts";
 import { Buffer } from "node:buffer";
 import { constants, createPublicKey, type KeyObject, verify } from "node:crypto";
-import { contentOf, type DerValue, readDer, readOne, Tag } from "./der.ts";
+import { contentOf, type DerValue, readDer, readOne, Tag } from "../../base/der.ts";
 import { denoCannotVerify, HAS_DENO_LIMITS } from "./deno_limits.ts";
 import type { ParsedCertificate } from "./x509.ts";
 

@@ -5,7 +5,7 @@
  * replaces invalid bytes, would give two different certificates the same user.
  */
 import { latin1 } from "../../base/bytes.ts";
-import { type DerValue, Tag } from "./der.ts";
+import { type DerValue, Tag } from "../../base/der.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Go also allows `*` and `&`, which certificates in use contain. */

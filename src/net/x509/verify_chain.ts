@@ -9,7 +9,7 @@ import { Buffer } from "node:buffer";
 import { equalBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/error_message.ts";
 import { denoCannotVerify, HAS_DENO_LIMITS, VERSION_1 } from "./deno_limits.ts";
-import { der, Tag } from "./der.ts";
+import { der, Tag } from "../../base/der.ts";
 import { isPermitted } from "./name_constraints.ts";
 import { satisfiesPolicies } from "./policies.ts";
 import { signatureProblem } from "./signature.ts";

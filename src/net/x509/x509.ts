@@ -8,7 +8,7 @@
  */
 import { toHex } from "../../base/hex.ts";
 import { addressFromBytes } from "./ip_address.ts";
-import { contentOf, type DerValue, readDer, readOne, Tag } from "./der.ts";
+import { contentOf, type DerValue, readDer, readOne, Tag } from "../../base/der.ts";
 import { decodeAscii, decodeString } from "./strings.ts";
 
 /** The fields of a certificate that verification needs. OIDs and names are DER in hexadecimal. */

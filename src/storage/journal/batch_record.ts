@@ -1,6 +1,6 @@
 import { ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
 import type { ByteWriter } from "../../base/byte_writer.ts";
-import { type Entry, EntryKind } from "../../core/raft/entry.ts";
+import { type Entry, readEntryKind } from "../../core/raft/entry.ts";
 import type { HardState } from "../../core/raft/hard_state.ts";
 
 /*
@@ -58,21 +58,10 @@ export function readBatchRecord(bytes: Uint8Array): BatchRecord {
   let index = first;
   for (let i = 0; i < count; i++) {
     const term = reader.varint();
-    entries.push({ term, index: index++, kind: toKind(reader.byte()), data: reader.bytes() });
+    entries.push({ term, index: index++, kind: readEntryKind(reader), data: reader.bytes() });
   }
   if (reader.remaining !== 0) {
     throw new MalformedBytesError(`Cannot read a batch: ${reader.remaining} bytes are left over`);
   }
   return { start, hardState, first, entries };
-}
-
-function toKind(byte: number): EntryKind {
-  switch (byte) {
-    case EntryKind.Empty:
-    case EntryKind.Command:
-    case EntryKind.Configuration:
-      return byte;
-    default:
-      throw new MalformedBytesError(`Cannot read an entry: unknown kind ${byte}`);
-  }
 }

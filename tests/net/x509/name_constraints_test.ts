@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { der, Tag } from "../../../src/net/x509/der.ts";
+import { der, Tag } from "../../../src/base/der.ts";
 import { isPermitted } from "../../../src/net/x509/name_constraints.ts";
 import { NameTag } from "../../../src/net/x509/x509.ts";
 

@@ -1,5 +1,5 @@
 import { sign, X509Certificate } from "node:crypto";
-import { der, readDer, Tag } from "../../../src/net/x509/der.ts";
+import { der, readDer, Tag } from "../../../src/base/der.ts";
 import { writePem } from "../../../src/net/x509/pem.ts";
 import { parseCertificate } from "../../../src/net/x509/x509.ts";
 

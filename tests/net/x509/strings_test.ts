@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { Tag } from "../../../src/net/x509/der.ts";
+import { Tag } from "../../../src/base/der.ts";
 import { decodeString } from "../../../src/net/x509/strings.ts";
 
 function decode(tag: number, hex: string): string {

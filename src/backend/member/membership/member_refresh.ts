@@ -2,7 +2,11 @@ import { ByteReader, MalformedBytesError } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { MemberId } from "../../../base/ids.ts";
-import { type MemberRecord, readMember, writeMember } from "../../../core/state_machine/member.ts";
+import {
+  type MemberRecord,
+  readMembers,
+  writeMembers,
+} from "../../../core/state_machine/member.ts";
 import { MemberError } from "../../errors.ts";
 import type { MemberContext } from "../context.ts";
 import type { Roster } from "./roster.ts";
@@ -56,15 +60,11 @@ export function refreshMembersOnUnknownPeer(context: RefreshContext): void {
 function encodeMembers(index: number, members: readonly MemberRecord[]): Uint8Array {
   const writer = new ByteWriter();
   writer.varint(index);
-  writer.varint(members.length);
-  for (const member of members) writeMember(writer, member);
+  writeMembers(writer, members);
   return writer.copy();
 }
 
 function decodeMembers(bytes: Uint8Array): { index: number; members: MemberRecord[] } {
   const reader = new ByteReader(bytes);
-  const index = reader.varint();
-  const members: MemberRecord[] = [];
-  for (let left = reader.varint(); left > 0; left--) members.push(readMember(reader));
-  return { index, members };
+  return { index: reader.varint(), members: readMembers(reader) };
 }

@@ -5,8 +5,10 @@ import type { ClusterId, MemberId } from "../../../base/ids.ts";
 import {
   type MemberRecord,
   readMember,
+  readMembers,
   readTexts,
   writeMember,
+  writeMembers,
   writeTexts,
 } from "../../../core/state_machine/member.ts";
 
@@ -79,10 +81,8 @@ export function encodeMessage({ kind, text, profile }: Message): Uint8Array {
   writer.varint(profile.levelMax);
   writer.uint64(profile.leader);
   writer.varint(profile.index);
-  for (const members of [profile.members, profile.founders]) {
-    writer.varint(members.length);
-    for (const member of members) writeMember(writer, member);
-  }
+  writeMembers(writer, profile.members);
+  writeMembers(writer, profile.founders);
   writeTexts(writer, [profile.token]);
   return writer.copy();
 }
@@ -108,12 +108,6 @@ export function decodeMessage(bytes: Uint8Array): Message {
     token: readTexts(reader)[0] ?? "",
   };
   return { kind: oneOf(KINDS, kind), text, profile };
-}
-
-function readMembers(reader: ByteReader): MemberRecord[] {
-  const members: MemberRecord[] = [];
-  for (let left = reader.varint(); left > 0; left--) members.push(readMember(reader));
-  return members;
 }
 
 function oneOf<T extends string>(known: readonly T[], text: string): T {

@@ -1,6 +1,6 @@
 /** What `postgresDatabase` accepts. */
 import { storeNameOf } from "../../database.ts";
-import type { OptionList } from "../../../../platform/options.ts";
+import { checkInteger, type OptionList } from "../../../../platform/options.ts";
 
 /**
  * The part of a `pg.Pool` that a store uses. The pool must be of `pg` 8.3 or later, without
@@ -102,9 +102,4 @@ export function checkOptions(options: PostgresOptions): CheckedOptions {
   checkInteger("poolSize", poolSize, 1, 100);
   checkInteger("idleTimeoutMs", idleTimeoutMs, 0, 86_400_000);
   return { name, schema, listenUrl, poolSize, idleTimeoutMs };
-}
-
-function checkInteger(name: string, value: number, min: number, max: number): void {
-  if (Number.isInteger(value) && value >= min && value <= max) return;
-  throw new TypeError(`Invalid option ${name}: must be an integer from ${min} to ${max}`);
 }

@@ -1,6 +1,6 @@
-/** The subset of ASN.1 DER that certificates need. Ref: ITU-T X.690 §8, §10. */
+/** The subset of ASN.1 DER that certificates and keys need. Ref: ITU-T X.690 §8, §10. */
 
-import { concatBytes } from "../../base/bytes.ts";
+import { concatBytes } from "./bytes.ts";
 
 /** The tags of the types in use. */
 export const Tag = {
