@@ -1,3 +1,4 @@
+import { getOrInsert } from "../base/maps.ts";
 import type { Field, MessageSchema } from "./schema.ts";
 
 /** The names of a field in JSON. */
@@ -18,22 +19,16 @@ const fields = new WeakMap<MessageSchema<object>, ReadonlyMap<string, Field>>();
 
 /** The names of a field. */
 export function jsonNamesOf(field: Field): JsonNames {
-  let known = names.get(field);
-  if (known === undefined) names.set(field, known = toNames(field));
-  return known;
+  return getOrInsert(names, field, toNames);
 }
 
 /** The fields of a message by each of their two names. */
 export function fieldsByJsonName(schema: MessageSchema<object>): ReadonlyMap<string, Field> {
-  let known = fields.get(schema);
-  if (known === undefined) {
-    known = new Map(schema.fields.flatMap((field) => {
-      const { name, jsonName } = jsonNamesOf(field);
-      return [[name, field], [jsonName, field]];
-    }));
-    fields.set(schema, known);
-  }
-  return known;
+  const entriesOf = (field: Field): [string, Field][] => {
+    const { name, jsonName } = jsonNamesOf(field);
+    return [[name, field], [jsonName, field]];
+  };
+  return getOrInsert(fields, schema, () => new Map(schema.fields.flatMap(entriesOf)));
 }
 
 function toNames({ key, protoName, values = {} }: Field): JsonNames {

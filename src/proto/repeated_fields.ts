@@ -1,3 +1,4 @@
+import { getOrInsert } from "../base/maps.ts";
 import { schemaOf } from "./codec.ts";
 import type { Field, MessageSchema } from "./schema.ts";
 
@@ -8,9 +9,7 @@ const known = new WeakMap<MessageSchema<object>, boolean>();
  * messages are split for encoding in pieces.
  */
 export function hasRepeatedFields(schema: MessageSchema<object>): boolean {
-  let holds = known.get(schema);
-  if (holds === undefined) known.set(schema, holds = findRepeated(schema, new Set()));
-  return holds;
+  return getOrInsert(known, schema, () => findRepeated(schema, new Set()));
 }
 
 /** The schema of a field's messages if they can be split, or null if they are written whole. */

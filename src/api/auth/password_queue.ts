@@ -1,4 +1,5 @@
 import { PASSWORDS_WAITING_MAX } from "../../base/limits.ts";
+import { getOrInsert } from "../../base/maps.ts";
 import { rpcError } from "../errors.ts";
 
 /** Addresses with recent failures get one turn in this many, so that they are not starved. */
@@ -40,9 +41,8 @@ export class PasswordQueue {
    */
   run<T>(source: Source, work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const jobs = this.#waiting.get(source) ?? [];
+      const jobs = getOrInsert(this.#waiting, source, () => []);
       jobs.push({ start: () => work().then(resolve, reject), reject });
-      this.#waiting.set(source, jobs);
       if (++this.#jobCount > PASSWORDS_WAITING_MAX) this.#dropOne();
       if (!this.#isBusy) this.#runAll();
     });

@@ -1,3 +1,4 @@
+import { dropOldest } from "../../base/maps.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { hmac } from "../../base/sha256.ts";
 import { timingSafeEqual } from "./timing_safe_equal.ts";
@@ -93,9 +94,8 @@ export class SignedTokens implements Tokens {
       signInId: signIn === "" ? null : Number(signIn.slice(1)),
       expiresAtMs: nowMs + leftSeconds * 1_000,
     };
-    const [oldest] = this.#known.keys();
-    if (this.#known.size >= KNOWN_TOKENS_MAX && oldest !== undefined) this.#known.delete(oldest);
     this.#known.set(token, known);
+    dropOldest(this.#known, KNOWN_TOKENS_MAX);
     return known;
   }
 

@@ -1,3 +1,4 @@
+import { getOrInsert } from "../../base/maps.ts";
 import { GrpcCode } from "../../base/rpc_error.ts";
 import type { GrpcCall } from "../../net/http2/grpc/handler.ts";
 import type { RpcShape } from "../../proto/rpc.ts";
@@ -94,9 +95,5 @@ export const CODE_NAMES: readonly string[] = Object.keys(GrpcCode).map((name) =>
 /** Memoizes `make`. */
 function cached(make: (key: string) => Cell): (key: string) => Cell {
   const cells = new Map<string, Cell>();
-  return (key) => {
-    let cell = cells.get(key);
-    if (cell === undefined) cells.set(key, cell = make(key));
-    return cell;
-  };
+  return (key) => getOrInsert(cells, key, make);
 }

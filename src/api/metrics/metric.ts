@@ -2,6 +2,7 @@
  * Prometheus metrics: the `Counter`, gauge and `Histogram` types, and the `Metrics` registry that
  * renders them. The other files of this folder define the server's metrics.
  */
+import { getOrInsert } from "../../base/maps.ts";
 
 /** The labels of one sample. */
 export type Labels = Readonly<Record<string, string>>;
@@ -40,9 +41,7 @@ export class Counter implements Metric {
    */
   cell(labels: Labels = {}): Cell {
     const key = labelText(labels);
-    let cell = this.#cells.get(key);
-    if (cell === undefined) this.#cells.set(key, cell = { value: 0 });
-    return cell;
+    return getOrInsert(this.#cells, key, () => ({ value: 0 }));
   }
 
   *lines(): Iterable<string> {
@@ -100,9 +99,7 @@ export class Histogram implements Metric {
   /** The series for a set of labels, which must come from a small set. */
   series(labels: Labels): Pick<Histogram, "observe"> {
     const key = labelText(labels);
-    let series = this.#series.get(key);
-    if (series === undefined) this.#series.set(key, series = new Series(labels, this.#bounds));
-    return series;
+    return getOrInsert(this.#series, key, () => new Series(labels, this.#bounds));
   }
 
   *lines(): Iterable<string> {

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { getOrInsert } from "../../base/maps.ts";
 import { markRequest } from "../../platform/workers.ts";
 import type { KvorumClient } from "../client.ts";
 
@@ -23,8 +24,7 @@ const orderedCalls = /* @__PURE__ */ new WeakMap<object, Set<OrderedCall>>();
 export function scopeOf(client: KvorumClient, owner: object = client): object {
   const scopes = client.host.scopes?.();
   if (!scopes) return owner;
-  if (!scopes.has(owner)) scopes.set(owner, {});
-  return scopes.get(owner)!;
+  return getOrInsert(scopes, owner, () => ({}));
 }
 
 /**

@@ -2,6 +2,7 @@
  * Parses a member's metrics in the Prometheus text format. Why no library: the common ones only
  * write this format, and the subset that Kvorum writes takes a few lines to read.
  */
+import { getOrInsert } from "../../base/maps.ts";
 
 /** `name{label="value",…} number`, without a timestamp, as Kvorum writes it. */
 const SAMPLE = /^(\w+)(?:\{(.*)\})? (\S+)$/gm;
@@ -22,9 +23,7 @@ export class MemberMetrics {
       this.#sums.set(name, (this.#sums.get(name) ?? 0) + number);
       const bound = UPPER_BOUND.exec(labels);
       if (bound === null) continue;
-      const buckets = this.#buckets.get(name) ?? [];
-      buckets.push({ bound: numberOf(bound[1]), count: number });
-      this.#buckets.set(name, buckets);
+      getOrInsert(this.#buckets, name, () => []).push({ bound: numberOf(bound[1]), count: number });
     }
   }
 

@@ -1,3 +1,5 @@
+import { getOrInsert } from "../../base/maps.ts";
+
 /** Terms cycle through this many colours. Neighbours stay distinct for colour-blind users. */
 const TERM_COLORS = 8;
 
@@ -19,13 +21,10 @@ export class Palette {
 
   /** The colour of a custom property, such as "--ink". */
   get(name: string): string {
-    let color = this.#known.get(name);
-    if (color === undefined) {
+    return getOrInsert(this.#known, name, () => {
       // A property can be `light-dark(…)`, which resolves to one colour only where it is used.
       this.#element.style.color = `var(${name})`;
-      color = getComputedStyle(this.#element).color;
-      this.#known.set(name, color);
-    }
-    return color;
+      return getComputedStyle(this.#element).color;
+    });
   }
 }

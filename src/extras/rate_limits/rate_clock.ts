@@ -1,6 +1,7 @@
 /**
  * Times a rate limit's window by its lease. The lease's TTL shows which length of limit began it.
  */
+import { dropOldest } from "../../base/maps.ts";
 import type { KvorumClient, WaitOptions } from "../../client/client.ts";
 import type { Window } from "./rate_window.ts";
 import { leaseAgeMs } from "../../client/recipes/server_clock.ts";
@@ -76,7 +77,7 @@ export function windowClock(
       await isTtlOfLongerLimit(client, ttlSeconds, perSeconds, wait);
     windows.delete(id);
     if (leftMs > 0 || isOutlasting) windows.set(id, { lease, ttlSeconds, isOutlasting });
-    if (windows.size > KNOWN_WINDOWS_MAX) windows.delete(windows.keys().next().value!);
+    dropOldest(windows, KNOWN_WINDOWS_MAX);
     return { leftMs, isTooShort: ttlSeconds < perSeconds, isOutlasting };
   };
 }

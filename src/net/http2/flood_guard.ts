@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { getOrInsert } from "../../base/maps.ts";
 import { ConnectionError, ErrorCode } from "./error_code.ts";
 import type { Http2Limits } from "./limits.ts";
 import type { Sender } from "./sender.ts";
@@ -52,12 +53,11 @@ export class FloodGuard {
    * @throws {ConnectionError} If the bucket is empty.
    */
   count(kind: FloodKind, cost = 1): void {
-    let bucket = this.#spent.get(kind);
-    if (bucket === undefined) {
-      const sinceFrames = this.#sender.framesSent;
-      bucket = { tokens: this.#limits.floodBurst, sinceMs: this.#clock.nowMs(), sinceFrames };
-      this.#spent.set(kind, bucket);
-    }
+    const bucket = getOrInsert(this.#spent, kind, () => ({
+      tokens: this.#limits.floodBurst,
+      sinceMs: this.#clock.nowMs(),
+      sinceFrames: this.#sender.framesSent,
+    }));
     if (bucket.tokens < cost) this.#refill(kind, bucket);
     if (bucket.tokens < cost) {
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, `too many ${kind}`);

@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import type { MemberId } from "../../base/ids.ts";
+import { dropOldest } from "../../base/maps.ts";
 import { CloseCode, isRefusalCode, type RefusalCode } from "./close_code.ts";
 import type { ConnectionEnd, PeerConnection } from "./peer_connection.ts";
 
@@ -139,7 +140,7 @@ export class TransportEvents {
     // Reinsert, so that the map stays ordered from oldest to newest.
     this.#last.delete(key);
     this.#last.set(key, { text, atMs });
-    if (this.#last.size > KEYS_MAX) this.#last.delete(this.#last.keys().next().value!);
+    dropOldest(this.#last, KEYS_MAX);
     return true;
   }
 }

@@ -5,6 +5,7 @@
  * The lookups of abandoned dials to a dead member would queue ahead of those for healthy members.
  */
 import type { Clock } from "../../base/clock.ts";
+import { dropOldest } from "../../base/maps.ts";
 import { abortable } from "../../platform/abortable.ts";
 
 /** A lookup that takes this long is slow. It leaves a peer's dial most of its timeout of 5 s. */
@@ -103,6 +104,6 @@ export class NameLookups {
     // Reinsert, so that the map stays ordered from oldest to newest.
     this.#outcomes.delete(name);
     this.#outcomes.set(name, outcome);
-    if (this.#outcomes.size > NAMES_MAX) this.#outcomes.delete(this.#outcomes.keys().next().value!);
+    dropOldest(this.#outcomes, NAMES_MAX);
   }
 }

@@ -1,5 +1,6 @@
 /** The model of a store: the state of its keys at each revision, rebuilt from a watch. */
 import { partitionPoint } from "../../base/binary_search.ts";
+import { getOrInsert } from "../../base/maps.ts";
 import type { KeyValue, RangeResult, WatchBatch } from "../../client/mod.ts";
 
 /** A key as one revision left it. */
@@ -83,9 +84,7 @@ export class History {
     this.batches.push(batch);
     this.#batchesByRevision.set(revision, batch);
     for (const change of changes) {
-      const versions = this.#versionsByKey.get(change.key) ?? [];
-      versions.push(change);
-      this.#versionsByKey.set(change.key, versions);
+      getOrInsert(this.#versionsByKey, change.key, () => []).push(change);
     }
     return batch;
   }

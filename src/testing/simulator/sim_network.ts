@@ -1,6 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { MalformedBytesError } from "../../base/byte_reader.ts";
 import type { MemberId } from "../../base/ids.ts";
+import { getOrInsert } from "../../base/maps.ts";
 import type { Prng } from "../../base/prng.ts";
 import { decodeMessagesFrame, encodeMessagesFrame } from "../../net/peer/peer_codec.ts";
 import type { PeerMessage } from "../../net/peer/peer_message.ts";
@@ -122,11 +123,8 @@ export class SimNetwork {
   }
 
   #linkOf(from: MemberId, to: MemberId): Link {
-    let links = this.#links.get(from);
-    if (links === undefined) this.#links.set(from, links = new Map());
-    let link = links.get(to);
-    if (link === undefined) links.set(to, link = { cuts: 0, lastArrivalMs: 0 });
-    return link;
+    const links = getOrInsert(this.#links, from, () => new Map());
+    return getOrInsert(links, to, () => ({ cuts: 0, lastArrivalMs: 0 }));
   }
 
   /** Adds loss and delay until the returned function is called. */

@@ -2,6 +2,7 @@
  * Waits for the deletion of _entries_: the keys of a lock's holders and waiters. The waiters of one
  * connection share a watch per entry.
  */
+import { getOrInsert } from "../../../base/maps.ts";
 import { scopeOf } from "../../calls/call_scope.ts";
 import { withSignals } from "../../calls/signals.ts";
 import type { KvorumClient } from "../../client.ts";
@@ -65,8 +66,7 @@ function idOf({ createRevision, lease, name }: KeyValue): string {
  */
 function watchesOf(client: KvorumClient): Map<string, DeletionWatch> {
   const scope = scopeOf(client, client.status);
-  if (!sharedWatches.has(scope)) sharedWatches.set(scope, new Map());
-  return sharedWatches.get(scope)!;
+  return getOrInsert(sharedWatches, scope, () => new Map());
 }
 
 /**
@@ -81,8 +81,7 @@ async function untilLeaves(
 ): Promise<void> {
   const watched = watchesOf(client);
   const id = idOf(entry);
-  const shared = watched.get(id) ?? watchDeletion(client, entry.key, revision);
-  watched.set(id, shared);
+  const shared = getOrInsert(watched, id, () => watchDeletion(client, entry.key, revision));
   shared.waiterCount++;
   try {
     await withSignals([signal], (linked) => Promise.race([shared.ended, aborted(linked)]));

@@ -1,3 +1,4 @@
+import { getOrInsert } from "../../../base/maps.ts";
 import { abortable } from "../../../platform/abortable.ts";
 import type { KvorumClient } from "../../client.ts";
 import { Turn } from "./stm_turns.ts";
@@ -411,12 +412,7 @@ class StmAttempt implements TransactionalMemory {
   }
 
   #read(key: string): Promise<KeyValue | null> {
-    let read = this.#reads.get(key);
-    if (read === undefined) {
-      read = this.#fetch(key);
-      this.#reads.set(key, read);
-    }
-    return read;
+    return getOrInsert(this.#reads, key, () => this.#fetch(key));
   }
 
   async #fetch(key: string): Promise<KeyValue | null> {

@@ -1,4 +1,5 @@
 import { assert } from "../../../base/assert.ts";
+import { getOrInsert } from "../../../base/maps.ts";
 import { IntervalTree } from "./interval_tree.ts";
 import { hashBytes } from "../index/key_hash.ts";
 import type { Watcher } from "./watcher.ts";
@@ -47,11 +48,7 @@ export class WatcherIndex {
   }
 
   #listFor({ key, interval }: Watcher): Watcher[] {
-    if (interval !== null) {
-      let list = this.#intervals.get(interval);
-      if (list === undefined) this.#intervals.set(interval, list = []);
-      return list;
-    }
+    if (interval !== null) return getOrInsert(this.#intervals, interval, () => []);
     const hash = hashBytes(key, this.#seed);
     const known = this.#find(hash, key, 0, key.length);
     if (known !== null) return known.watchers;

@@ -2,6 +2,7 @@ import { partitionPoint } from "../../../base/binary_search.ts";
 import type { ByteReader } from "../../../base/byte_reader.ts";
 import type { ByteWriter } from "../../../base/byte_writer.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
+import { getOrInsert } from "../../../base/maps.ts";
 import { decodeUtf8, encodeUtf8 } from "../../../base/utf8.ts";
 import { type Permission, Role, User } from "../../../proto/auth.ts";
 import { AUTH_LEVEL } from "../../../base/level.ts";
@@ -201,9 +202,7 @@ export class AuthTable {
   #keysOf(name: string): GrantedKeys | null {
     const role = this.#roles.get(name);
     if (role === undefined) return null;
-    const keys = this.#roleKeys.get(role) ?? grantedKeys(role.keyPermission);
-    this.#roleKeys.set(role, keys);
-    return keys;
+    return getOrInsert(this.#roleKeys, role, () => grantedKeys(role.keyPermission));
   }
 
   /** Adds or replaces a user and updates the login index. */

@@ -1,5 +1,6 @@
 /** Finds the views of a key's namespaces, so that a write costs nothing in other namespaces. */
 import { toHex } from "../../../base/hex.ts";
+import { getOrInsert } from "../../../base/maps.ts";
 
 /** Observers, each with the prefix of the keys that concern it. */
 export class ObserversByPrefix<T> {
@@ -12,9 +13,8 @@ export class ObserversByPrefix<T> {
 
   add(prefix: Uint8Array, observer: T): void {
     const name = toHex(prefix);
-    const byName = this.#byLength.get(prefix.length) ?? new Map<string, Set<T>>();
-    byName.set(name, (byName.get(name) ?? new Set<T>()).add(observer));
-    this.#byLength.set(prefix.length, byName);
+    const byName = getOrInsert(this.#byLength, prefix.length, () => new Map());
+    getOrInsert(byName, name, () => new Set()).add(observer);
   }
 
   delete(prefix: Uint8Array, observer: T): void {

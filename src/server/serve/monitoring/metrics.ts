@@ -14,6 +14,7 @@ import {
 import { memberMetrics } from "../../../api/metrics/member_metrics.ts";
 import type { Backend } from "../../../backend/backend.ts";
 import { formatId, type MemberId } from "../../../base/ids.ts";
+import { getOrInsert } from "../../../base/maps.ts";
 import { VERSION } from "../../../version.ts";
 import type { ConnectionLimit } from "../../../net/sockets/connection_limit.ts";
 import { RUNTIME, RUNTIME_VERSION } from "../../runtime/runtime.ts";
@@ -81,12 +82,10 @@ export class ServerMetrics {
 
   /** Counts the bytes sent to and received from a peer. */
   countBytes(peer: MemberId, sentBytes: number, receivedBytes: number): void {
-    let cells = this.#traffic.get(peer);
-    if (cells === undefined) {
-      const id = formatId(peer);
-      cells = { sent: this.#sent.cell({ To: id }), received: this.#received.cell({ From: id }) };
-      this.#traffic.set(peer, cells);
-    }
+    const cells = getOrInsert(this.#traffic, peer, () => ({
+      sent: this.#sent.cell({ To: formatId(peer) }),
+      received: this.#received.cell({ From: formatId(peer) }),
+    }));
     cells.sent.value += sentBytes;
     cells.received.value += receivedBytes;
   }

@@ -4,6 +4,7 @@ import { jwtVerify } from "jose/jwt/verify";
 import { type Backend, NO_LEASES } from "../../../backend/backend.ts";
 import { SignedTokens } from "../../../api/auth/signed_tokens.ts";
 import type { TokenLogin, Tokens, VerifiedUser } from "../../../api/auth/tokens.ts";
+import { dropOldest } from "../../../base/maps.ts";
 import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
 import type { LoginSettings } from "../../flags/login_flags.ts";
 import { readTokenKeys, type TokenKeys } from "./token_keys.ts";
@@ -91,9 +92,8 @@ export class JsonWebTokens implements Tokens {
     }
     const login = this.#loginBy(claims);
     if (typeof login !== "number") return login;
-    const [oldest] = this.#cache.keys();
-    if (this.#cache.size >= CACHED_TOKENS_MAX && oldest !== undefined) this.#cache.delete(oldest);
     this.#cache.set(token, claims);
+    dropOldest(this.#cache, CACHED_TOKENS_MAX);
     return login;
   }
 
