@@ -2,6 +2,7 @@
 import { OPEN_ARGUMENTS } from "../../src/server/container.ts";
 import { freePortBlock } from "../../tests/support/free_ports.ts";
 import { node } from "../../tests/runtimes/runtimes.ts";
+import { temporaryDirectory } from "../temporary_directory.ts";
 import { fetchWhenReady } from "./fetch_when_ready.ts";
 import { run } from "./npm_package.ts";
 
@@ -76,20 +77,16 @@ class Stage {
  * entry point and checks `/health`.
  */
 export async function checkContainer(root: string): Promise<string[]> {
-  const directory = await Deno.makeTempDir({ prefix: "kvorum-container-" });
-  try {
-    const debian = `${directory}/debian`;
-    // Node.js needs libatomic, which its image includes.
-    await run("debootstrap", ["--variant=minbase", "--include=libatomic1", "bookworm", debian]);
-    if (CERTIFICATES !== undefined) await Deno.copyFile(CERTIFICATES, `${debian}/trusted.crt`);
-    const problems: string[] = [];
-    for (const file of ["Containerfile", "Containerfile.node"]) {
-      problems.push(...await buildAndStart(root, file, debian));
-    }
-    return problems;
-  } finally {
-    await Deno.remove(directory, { recursive: true });
+  using directory = temporaryDirectory("container");
+  const debian = `${directory.path}/debian`;
+  // Node.js needs libatomic, which its image includes.
+  await run("debootstrap", ["--variant=minbase", "--include=libatomic1", "bookworm", debian]);
+  if (CERTIFICATES !== undefined) await Deno.copyFile(CERTIFICATES, `${debian}/trusted.crt`);
+  const problems: string[] = [];
+  for (const file of ["Containerfile", "Containerfile.node"]) {
+    problems.push(...await buildAndStart(root, file, debian));
   }
+  return problems;
 }
 
 async function buildAndStart(root: string, file: string, debian: string): Promise<string[]> {

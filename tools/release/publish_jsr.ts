@@ -7,13 +7,13 @@
 import { checkArguments, isHelp } from "../program.ts";
 import { embedSite, SITE_MODULE, withSite } from "./embed_site.ts";
 import { jsrDeno } from "./jsr_deno.ts";
-import { SourceTree } from "./source_tree.ts";
+import { copySource } from "./source_tree.ts";
 
 checkArguments(import.meta.url, Deno.args.filter(isHelp));
-await using tree = await SourceTree.copyOf(Deno.cwd());
-await withSite(tree.root, (site) => embedSite(site, `${tree.root}/${SITE_MODULE}.ts`));
+using tree = await copySource(Deno.cwd());
+await withSite(tree.path, (site) => embedSite(site, `${tree.path}/${SITE_MODULE}.ts`));
 const command = new Deno.Command(await jsrDeno(), {
   args: ["publish", ...Deno.args],
-  cwd: tree.root,
+  cwd: tree.path,
 });
 Deno.exitCode = (await command.spawn().status).code;

@@ -12,6 +12,7 @@ import { runSteps } from "../ok.ts";
 import { checkArguments } from "../program.ts";
 import { say } from "../say.ts";
 import { sourceFiles } from "../source_files.ts";
+import { temporaryDirectory } from "../temporary_directory.ts";
 import { billOfMaterials } from "./bill_of_materials.ts";
 import { RELEASE_CHECKS } from "./checks.ts";
 import { buildCommand } from "./command.ts";
@@ -20,7 +21,7 @@ import { installedPackage } from "./inner_packages.ts";
 import { buildLibrary } from "./library.ts";
 import { copyManual } from "./manual.ts";
 import { emptyDirectory, type Identity, packInto, run, writeJson } from "./npm_package.ts";
-import { SourceTree } from "./source_tree.ts";
+import { copySource } from "./source_tree.ts";
 
 /** The build function of each package. */
 const PACKAGES = { "@kvorum/kvorum": buildLibrary, kvorum: buildCommand };
@@ -33,15 +34,14 @@ async function makeRelease(root: string, source: string, into: string): Promise<
   const lock = JSON.parse(await Deno.readTextFile(`${root}/deno.lock`));
   await withSite(source, async (site) => {
     for (const [name, build] of Object.entries(PACKAGES)) {
-      const directory = await Deno.makeTempDir({ prefix: "kvorum-release-" });
-      const parts = await build(source, site, directory);
+      using directory = temporaryDirectory("release");
+      const parts = await build(source, site, directory.path);
       if (name === "kvorum") {
         parts.push(installedPackage(await npmPackage("deno", Deno.version.deno)));
-      } else await copyManual(root, directory, "types");
-      const tarball = await packInto(directory, into);
+      } else await copyManual(root, directory.path, "types");
+      const tarball = await packInto(directory.path, into);
       const bill = billOfMaterials(name, identity, parts, lock);
       await writeJson(tarball.replace(/\.tgz$/, ".cdx.json"), bill);
-      await Deno.remove(directory, { recursive: true });
     }
   });
   for (const path of sourceFiles(root, "deploy", /./)) {
@@ -83,8 +83,8 @@ async function main(args: readonly string[]): Promise<number> {
     }
     const into = `${root}/dist/release`;
     await emptyDirectory(into);
-    await using tree = isTrial ? null : await SourceTree.copyOf(root);
-    await makeRelease(root, tree?.root ?? root, into);
+    using tree = isTrial ? null : await copySource(root);
+    await makeRelease(root, tree?.path ?? root, into);
     for (const { name } of Deno.readDirSync(into)) {
       say(`${name.padEnd(32)} ${(Deno.statSync(`${into}/${name}`).size / 1024).toFixed(0)} kB`);
     }

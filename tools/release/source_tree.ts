@@ -1,4 +1,5 @@
 import { cp } from "node:fs/promises";
+import { temporaryDirectory } from "../temporary_directory.ts";
 import { writeJson } from "./npm_package.ts";
 
 /** What the packages are built from. */
@@ -15,30 +16,17 @@ const PATHS = [
 ];
 
 /**
- * A temporary copy of the checkout without `std/`, the workspace that stands in for `@std` where
- * JSR is unreachable. Whatever is built from it takes `@std` from JSR.
+ * Makes a temporary copy of the checkout without `std/`, the workspace that stands in for `@std`
+ * where JSR is unreachable. Whatever is built from it takes `@std` from JSR.
  */
-export class SourceTree implements AsyncDisposable {
-  readonly root: string;
-
-  private constructor(root: string) {
-    this.root = root;
+export async function copySource(checkout: string): Promise<Disposable & { path: string }> {
+  const copy = temporaryDirectory("source");
+  for (const path of PATHS) {
+    await cp(`${checkout}/${path}`, `${copy.path}/${path}`, { recursive: true });
   }
-
-  /** Copies the checkout at `checkout`. */
-  static async copyOf(checkout: string): Promise<SourceTree> {
-    const root = await Deno.makeTempDir({ prefix: "kvorum-source-" });
-    for (const path of PATHS) {
-      await cp(`${checkout}/${path}`, `${root}/${path}`, { recursive: true });
-    }
-    const { workspace: _std, tasks: _tasks, lint: _lint, ...config } = JSON.parse(
-      await Deno.readTextFile(`${checkout}/deno.json`),
-    );
-    await writeJson(`${root}/deno.json`, config);
-    return new SourceTree(root);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Deno.remove(this.root, { recursive: true });
-  }
+  const { workspace: _std, tasks: _tasks, lint: _lint, ...config } = JSON.parse(
+    await Deno.readTextFile(`${checkout}/deno.json`),
+  );
+  await writeJson(`${copy.path}/deno.json`, config);
+  return copy;
 }
