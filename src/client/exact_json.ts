@@ -5,6 +5,7 @@ const SOURCE_JSON = JSON as { rawJSON?(text: string): unknown };
 
 /** A double keeps 15 digits, and any exponent of two digits. */
 const MAY_ROUND = /[\d.]{16}|\d[eE][+-]?\d{3}/;
+const NUMBER = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
 /** A number that JavaScript rounds, such as a 64-bit ID. JSON writes it with its own digits. */
@@ -13,6 +14,10 @@ class ExactNumber {
 
   constructor(digits: string) {
     this.#digits = digits;
+  }
+
+  valueOf(): number {
+    return Number(this.#digits);
   }
 
   toJSON(): unknown {
@@ -44,18 +49,26 @@ export function parseExact(json: string): unknown {
   );
 }
 
+/** Whether `Number` changes a part of {@linkcode parseExact}'s result by more than trailing zeros. */
+export function losesDigits(part: unknown): boolean {
+  const token = part instanceof ExactNumber ? JSON.stringify(part) : part;
+  return typeof token === "string" && isRounded(token) &&
+    token.replace(/\.0+$|(?<=\.\d*[1-9])0+$/, "") !== `${Number(token)}`;
+}
+
 /**
  * A function sees only the rounded form of a long number, so it cannot move one to another field.
- * @throws {TypeError} if `after` has such a rounded form, which `before` lacks
+ * That also holds if a schema converts between the number and its text.
+ * @throws {TypeError} if `after` has such a rounded form more often than `before`
  */
 export function refuseRoundedCopy(before: string, after: string): void {
-  if (!hasRoundedNumber(before)) return;
-  const [stored, written] = [before, after].map((json) => new Set(json.match(STRING_OR_NUMBER)));
-  const isCopied = [...stored].filter(isRounded).some((token) => {
+  if (!MAY_ROUND.test(before)) return;
+  const [stored, written] = [before, after].map((json) =>
+    Map.groupBy(json.match(STRING_OR_NUMBER) ?? [], (token) => token.replace(/^"|"$/g, ""))
+  );
+  const isCopied = [...stored.keys()].filter(losesDigits).some((token) => {
     const rounded = `${Number(token)}`;
-    // Trailing zeros are no loss.
-    const isLossy = token.replace(/\.0+$|(?<=\.\d*[1-9])0+$/, "") !== rounded;
-    return isLossy && written.has(rounded) && !stored.has(rounded);
+    return (written.get(rounded)?.length ?? 0) > (stored.get(rounded)?.length ?? 0);
   });
   if (isCopied) {
     throw new TypeError(
@@ -65,8 +78,5 @@ export function refuseRoundedCopy(before: string, after: string): void {
 }
 
 function isRounded(token: string): boolean {
-  if (token[0] === '"' || !MAY_ROUND.test(token)) return false;
-  // C and other languages print a double's fraction with 17 digits, which lose nothing.
-  const isDouble = token.includes(".") && Number(token).toPrecision(17) === token;
-  return !isDouble && String(Number(token)) !== token;
+  return NUMBER.test(token) && MAY_ROUND.test(token) && String(Number(token)) !== token;
 }

@@ -24,7 +24,6 @@ const inTask = (edit) => inList((tasks, at) => tasks.with(at, edit(tasks[at])));
 const EDITS = {
   rename: (plan) => ({ ...plan, name: "renamed" }),
   finish: inTask((task) => ({ ...task, state: "done" })),
-  reopen: inTask((task) => ({ ...task, state: "open" })),
   relabel: inTask(({ label: _, ...rest }) => ({ ...rest, label: "relabelled" })),
   renameOwner: inTask((task) => ({ ...task, owner: { ...task.owner, name: "Bo" } })),
   editInPlace: (plan, at) => (plan.now[at].id += 100, plan),
@@ -36,8 +35,12 @@ const EDITS = {
   move: (plan, at) => ({ ...plan, now: plan.now.toSpliced(at, 1), next: [plan.now[at]] }),
 };
 
-/** A new task may be a rebuilt one, and two merged tasks may hide different values in a field. */
+/**
+ * An assigned fallback may come from a draft, a new task may be a rebuilt one, and two merged tasks
+ * may hide different values in a field.
+ */
 const DOUBTFUL_EDITS = {
+  reopen: inTask((task) => ({ ...task, state: "open" })),
   add: inList((all) => [{ id: 60, label: "new", state: "done", owner: { name: "Cy" } }, ...all]),
   merge: inList((all, at, other) => all.with(at, { ...all[at], ...all[other] })),
   mergeInPlace: (plan, at, other) => (Object.assign(plan.now[at], plan.now[other]), plan),
@@ -85,7 +88,7 @@ for (const [copyName, copy] of Object.entries(COPIES)) {
         stored = JSON.parse(toText(transformOf(change, Plan)(toBytes(before))));
       } catch (error) {
         assert(isDoubtful, `${error.message}: ${story}`);
-        assertStringIncludes(error.message, "drops or replaces", story);
+        assertStringIncludes(error.message, "stored data", story);
         continue;
       }
       assertEquals(stored, change(JSON.parse(before)), story);

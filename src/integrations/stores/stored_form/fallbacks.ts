@@ -1,31 +1,32 @@
 /**
- * Finds the fields to which an update assigns the value that they already show, as in demoting an
- * unknown role to "viewer".
+ * Finds the fields to which an update assigns the fallback that they show. That may demote an
+ * unknown role to "viewer", or only save a form's draft, so it is refused unless null is stored.
  *
- * Invariant: such a field is assigned only if the function also yields that value in a trial on the
- * stored one. The stored value may send the function into another branch, or make it throw. So
- * further trials keep the field out of spreads, to see if the function names it. If the trials
- * disagree, the update is refused.
+ * A trial on the stored values shows an assignment. But such a value may send the function into
+ * another branch, or make it throw. So further trials keep the field out of spreads, to see if the
+ * function names it.
  */
 import { hidesData, type Origin } from "./origins.ts";
-import { isSame, partAt, partOf, withParts } from "./parts.ts";
+import { describe, isSame, partAt, partOf, withParts } from "./parts.ts";
 import { isSameSpelling, issuePaths, type Schema, validate } from "./read_back.ts";
 import { HiddenDataError } from "./restore.ts";
-import { type NewTag, run, type Traced, type Update } from "./tags.ts";
+import { type NewTag, showingStored, type Traced, tryRun, type Update } from "./tags.ts";
 
 /** A leaf that the schema shows as another value. */
-interface Altered {
+export interface Altered {
   readonly leaf: Origin;
   /** The nearest object around it, if any. Arrays may lie between the two. */
   readonly holder: Origin | undefined;
 }
 
-/** Runs the trials, and returns a function that marks the assignments in the update's result. */
-export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (it: Traced) => void {
-  const fallbacks = fallbacksOf(schema, update.root);
+/** Runs the trials, and returns a function that checks the assignments in the update's result. */
+export function tryFallbacks(
+  fallbacks: readonly Altered[],
+  update: Update,
+  newTag: NewTag,
+): (it: Traced) => void {
   if (fallbacks.length === 0) return () => {};
-  const parts = fallbacks.map(({ leaf }) => ({ path: leaf.path, to: leaf.stored }));
-  const withStored = { ...update, decode: () => withParts(update.decode(), parts) };
+  const withStored = showingStored(update, fallbacks.map(({ leaf }) => leaf));
   const raw = tryRun(withStored, newTag);
   const unlisted = tryRun(unlisting(update, fallbacks), newTag);
   const both = tryRun(unlisting(withStored, fallbacks), newTag);
@@ -55,19 +56,18 @@ export function tryFallbacks(schema: Schema, update: Update, newTag: NewTag): (i
         // Safety: an item has no tag, and an object without one may have been parsed again.
         const isTraced = !isItem && (!holder || traced.copies.has(holder));
         if (!isSet || isNamed === false || !isTraced) throw new HiddenDataError();
+        if (leaf.stored !== null) throw assignedError(leaf);
         traced.assigned.set(leaf, [...traced.assigned.get(leaf) ?? [], holder && copy]);
       }
     }
   };
 }
 
-function tryRun(update: Update, newTag: NewTag): Traced | null {
-  try {
-    return run(update, newTag);
-  } catch {
-    // The function has rejected the trial's value. The update is refused if that matters.
-    return null;
-  }
+function assignedError({ path }: Origin): TypeError {
+  return new TypeError(
+    `Cannot assign ${describe(path)} the fallback that it shows, because that replaces stored ` +
+      "data: assign only the fields that the user has changed, or use set or a codec",
+  );
 }
 
 function isField({ leaf, holder }: Altered): boolean {
@@ -97,7 +97,7 @@ function unlisting(update: Update, fallbacks: readonly Altered[]): Update {
  * A _fallback_ is a shown value that could also be stored in its place, unlike a converted unit.
  * Another spelling of the stored value is none.
  */
-function fallbacksOf(schema: Schema, root: Origin): Altered[] {
+export function fallbacksOf(schema: Schema, root: Origin): Altered[] {
   const read = (all: readonly Altered[]) =>
     validate(schema, withParts(root.stored, all.map(({ leaf }) => ({ ...leaf, to: leaf.shown }))));
   const altered = alteredIn(root);
