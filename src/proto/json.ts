@@ -159,7 +159,7 @@ function identifier(field: Field, value: unknown): bigint {
   if (typeof value === "bigint") return value;
   if (typeof value === "string" && INTEGER.test(value) && value.length <= 20) return BigInt(value);
   const isNumber = typeof value === "number" ||
-    typeof value === "string" && JSON_NUMBER.test(value);
+    typeof value === "string" && JSON_NUMBER.test(value) && !/[\d.]{16}/.test(value);
   const number = isNumber ? Number(value) : NaN;
   // The digits of a rounded number differ from those that JavaScript prints for it.
   if (Number.isInteger(number) && `${BigInt(number)}` === `${number}`) return BigInt(number);

@@ -11,12 +11,12 @@ import { MessageFault } from "./message_fault.ts";
 /** A body that stands for a message with default values. */
 const NO_MESSAGE = /^[ \t\r\n]*(?:null[ \t\r\n]*)?$/;
 /** Finds an unquoted number that a double may not hold exactly, most likely an ID. */
-const LONG_NUMBER = /[:,[\s]-?\d{16}/;
+const LONG_NUMBER = /[:,[\s]-?\d[\d.]{15}/;
 /** The source of such a number, if it is an integer that may fit 64 bits. */
-const LONG_INTEGER = /^(-?\d{16,20})(?:\.0+)?$/;
-/** A string, which is skipped, or such an integer. */
-const STRING_OR_LONG_INTEGER =
-  /"[^"\\]*(?:\\.[^"\\]*)*"?|(?<=[:,[\s])(-?[1-9]\d{15,19})(?:\.0+)?(?=\s*[,\]}])/gs;
+const LONG_INTEGER = /^(-?\d{1,20})(?:\.0+)?$/;
+/** A string, which is skipped, or such a number. */
+const STRING_OR_LONG_NUMBER =
+  /"[^"\\]*(?:\\.[^"\\]*)*"?|(?<=[:,[\s])(-?\d[\d.]{15}[\d.eE+-]*)(?=\s*[,\]}])/gs;
 /** A reviver and the search for a syntax error take microseconds per token, which adds up. */
 const SHORT_CHARS_MAX = 65_536;
 
@@ -47,16 +47,22 @@ export function decodeValue<T extends object>(schema: MessageSchema<T>, text: st
   }
 }
 
-/** Parses JSON without rounding an ID. */
+/** Parses JSON without rounding an ID. Any other long number is infinite, which no field takes. */
 function parse(text: string): unknown {
   if (!LONG_NUMBER.test(text)) return JSON.parse(text);
   if (text.length <= SHORT_CHARS_MAX) return JSON.parse(text, keepDigits);
-  const quoted = (token: string, digits?: string) => digits === undefined ? token : `"${digits}"`;
-  return JSON.parse(text.replace(STRING_OR_LONG_INTEGER, quoted));
+  return JSON.parse(text.replace(STRING_OR_LONG_NUMBER, quoteDigits));
 }
 
 /** A reviver that turns a long integer into a `bigint`. */
 function keepDigits(_name: string, value: unknown, context?: { source: string }): unknown {
-  const digits = typeof value === "number" ? LONG_INTEGER.exec(context!.source)?.[1] : undefined;
-  return digits === undefined ? value : BigInt(digits);
+  if (typeof value !== "number" || !LONG_NUMBER.test(` ${context!.source}`)) return value;
+  const digits = LONG_INTEGER.exec(context!.source)?.[1];
+  return digits === undefined ? Infinity : BigInt(digits);
+}
+
+function quoteDigits(token: string, number?: string): string {
+  if (number === undefined) return token;
+  const digits = LONG_INTEGER.exec(number)?.[1];
+  return digits === undefined ? "1e999" : `"${digits}"`;
 }
