@@ -128,12 +128,10 @@ export const RightsResponse = /* @__PURE__ */ defineMessage(() => ({
   /** Whether the caller may do everything. */
   isRoot: bool(4),
   permissions: repeated(message(5, () => Permission)),
-  /** Counts the changes of users and roles. */
+  /** Counts the changes of rights: those of users and roles, and sign-outs. */
   authRevision: uint64(6),
   /** The time left to a scoped token; zero for other callers. */
   expiresInMs: uint64(7),
-  /** Counts the sign-outs, which end tokens without a change of users or roles. */
-  signOutCount: uint64(8),
 }));
 export type RightsResponse = MessageOf<typeof RightsResponse>;
 

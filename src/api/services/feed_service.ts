@@ -50,8 +50,7 @@ export class FeedService {
       name: isKnown ? user.name : "",
       isRoot: isKnown && user.isRoot,
       permissions: [...bearer?.permissions ?? permissions],
-      authRevision: auth.revision,
-      signOutCount: auth.signOuts.count,
+      authRevision: auth.revision + auth.signOuts.count,
       expiresInMs: bearer
         ? Math.max(1, Math.floor(bearer.expiresAtMs - this.#backend.clock.wallMs()))
         : 0,

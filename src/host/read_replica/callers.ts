@@ -59,7 +59,6 @@ export class Callers implements CallerResolver, KnownRights {
   #lastLogin: number = Login.Internal;
   #isEnabled: boolean;
   #authRevision = -1;
-  #signOutCount = 0;
   #version = 1;
   #checking: Promise<void> | null = null;
   /** The next check, shared by reads that started after the running check did. */
@@ -192,20 +191,18 @@ export class Callers implements CallerResolver, KnownRights {
   async #check(): Promise<void> {
     const response = await this.#requestRights(undefined);
     if (response === null) return;
-    const { enabled, authRevision, signOutCount } = response;
+    const { enabled, authRevision } = response;
     this.onAuthStatus(enabled);
     const oldMs = this.#clock.nowMs() - RIGHTS_TTL_MS;
     for (const caller of this.#byToken.values()) {
       if (caller.fetchedAtMs < oldMs) caller.rights = null;
     }
-    const isSame = authRevision === this.#authRevision && signOutCount === this.#signOutCount;
-    if (enabled === this.#isEnabled && isSame) return;
+    if (enabled === this.#isEnabled && authRevision === this.#authRevision) return;
     if (enabled) {
       await Promise.all([...this.#byToken.values()].map((caller) => this.#fetchRights(caller)));
     }
     this.#isEnabled = enabled;
     this.#authRevision = authRevision;
-    this.#signOutCount = signOutCount;
     this.#version++;
     this.onChange();
   }

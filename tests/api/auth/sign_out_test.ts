@@ -50,6 +50,15 @@ Deno.test("A sign-out ends every token of its sign-in, and no other", async () =
   assertEquals([await member.nameOf(plain), await member.nameOf(await signIn())], ["ann", "ann"]);
 });
 
+Deno.test("A sign-out changes the revision by which every release's replica checks rights", async () => {
+  const { member, signIn, signOut } = await site();
+  const token = await signIn();
+  const rights = () => member.services.feed.rights({}, ANONYMOUS_CONTEXT);
+  const { authRevision } = await rights();
+  await signOut(token);
+  assertEquals((await rights()).authRevision, authRevision + 1);
+});
+
 Deno.test("A sign-in has its user's permissions, until a sign-out ends its calls and watches", async () => {
   const { member, signIn, signOut, contextOf } = await site();
   const { kv, watchCalls } = member.services;

@@ -11,7 +11,7 @@ class Cluster {
   isReachable = true;
   isTokenValid = true;
   requestCount = 0;
-  signOutCount = 0;
+  authRevision = 3;
 
   readonly transport = {
     call: (
@@ -30,8 +30,7 @@ class Cluster {
         name: "ann",
         isRoot: false,
         permissions: [],
-        authRevision: 3,
-        signOutCount: this.signOutCount,
+        authRevision: this.authRevision,
         expiresInMs: 0,
       };
       return Promise.resolve(about satisfies Omit<RightsResponse, "header">);
@@ -87,7 +86,7 @@ Deno.test("Callers drops the rights of a token at the first check after a sign-o
   await turn();
   const login = await callers.callerOf({ token: "t" });
   cluster.isTokenValid = false;
-  cluster.signOutCount++;
+  cluster.authRevision++;
   await callers.confirm();
   assertEquals(callers.rightsOf(login), "old auth revision");
   callers.close();
