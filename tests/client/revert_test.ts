@@ -89,6 +89,13 @@ Deno.test("revert() skips the keys that have or had a lease, by the history and 
     assertEquals(await contentsOf(client), { "f/has": "new" });
   }));
 
+Deno.test("revert() names a key that has kept its value, but has got a lease", () =>
+  withClient(async ({ client }) => {
+    const { revision: to } = await client.put("f/a", "same");
+    await client.put("f/a", "same", { lease: (await client.leases.grant(60)).id });
+    assertEquals(namesIn(await revert(client, FLAGS, { to })), [[], [], ["f/a"]]);
+  }));
+
 const RACES = {
   "a put": (client) => client.put("f/10001", "raced"),
   "a new key": (client) => client.put("f/new", "raced"),

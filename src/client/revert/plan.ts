@@ -57,7 +57,8 @@ export class RevertPlan {
     const known = before ?? after;
     if (known === null) return;
     if (before !== null) this.keyCount++;
-    const isSame = before !== null && after !== null && equalBytes(before.value, after.value);
+    const isSame = before !== null && after !== null && equalBytes(before.value, after.value) &&
+      !before.lease === !after.lease;
     // Safety: a lease belongs to its holder, so restoring its key could give a lock two holders.
     const isLeased = !!before?.lease || !!after?.lease;
     const isRelied = (isSame || isLeased) && before !== null && after?.lease === 0n;
@@ -165,11 +166,8 @@ async function planByJournal(
   const present = client.entries(range, { ...wait, revision: plan.revision });
   return await unlessCompacted(plan, async () => {
     for await (const [now, change] of joined(present, changes.values())) {
-      if (change === null) plan.add(now, now);
-      else {plan.add(
-          now,
-          change.before ? new KeyValue({ ...change.before, key: change.key }) : null,
-        );}
+      const then = change?.before ? new KeyValue({ ...change.before, key: change.key }) : null;
+      plan.add(now, change === null ? now : then);
     }
   });
 }

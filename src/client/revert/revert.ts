@@ -14,7 +14,10 @@ const ATTEMPTS_MIN = 3;
 
 /** Options of {@linkcode revert}. */
 export interface RevertOptions extends WaitOptions {
-  /** The target: a revision, or a time if a journal covers the range. */
+  /**
+   * The target: a revision, or a time if a journal covers the range. A change in the millisecond of
+   * that time stays.
+   */
   readonly to: number | Date;
   /**
    * Returns the difference without writing it.
