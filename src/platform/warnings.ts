@@ -55,6 +55,12 @@ export function warnOnce(problem: string): void {
   warn(problem);
 }
 
+/** Logs a failure that has no caller to receive it. */
+export function logError(error: unknown): void {
+  // deno-lint-ignore no-console -- failures must be visible
+  console.error("kvorum:", error);
+}
+
 function logWarning(problem: string): void {
   // deno-lint-ignore no-console -- the call proceeds, so there is no error to carry the warning
   console.warn("kvorum: %s", problem);

@@ -1,5 +1,5 @@
 import { sleep } from "../base/sleep.ts";
-import { backoffMs } from "../base/backoff.ts";
+import { backoffMs, retrying } from "../base/backoff.ts";
 import type { Clock } from "../base/clock.ts";
 import { PLATFORM_CLOCK } from "../platform/clock.ts";
 import { PLATFORM_PRNG } from "../platform/prng.ts";
@@ -29,16 +29,12 @@ export async function retryWhileLocked<T>(
   { signal, clock = PLATFORM_CLOCK }: RetryOptions = {},
 ): Promise<T> {
   const deadlineAtMs = clock.nowMs() + LOCK_WAIT_MS_MAX;
-  for (let retries = 0;; retries++) {
-    try {
-      return await attempt();
-    } catch (error) {
-      // Deno's error for SQLITE_BUSY has no code, only this text.
-      const isLocked = error instanceof Error && error.message.includes("database is locked");
-      if (!isLocked || clock.nowMs() >= deadlineAtMs) throw error;
-      const delayMs = backoffMs(RETRY, retries, PLATFORM_PRNG);
-      await sleep(clock, delayMs);
-      if (signal?.aborted) throw error;
-    }
-  }
+  return await retrying(attempt, async (error, retries) => {
+    // Deno's error for SQLITE_BUSY has no code, only this text.
+    const isLocked = error instanceof Error && error.message.includes("database is locked");
+    if (!isLocked || clock.nowMs() >= deadlineAtMs) throw error;
+    const delayMs = backoffMs(RETRY, retries, PLATFORM_PRNG);
+    await sleep(clock, delayMs);
+    if (signal?.aborted) throw error;
+  });
 }

@@ -1,3 +1,4 @@
+import { retrying } from "../../base/backoff.ts";
 import { checkWait } from "../calls/arguments.ts";
 import { boundWait } from "../calls/host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
@@ -110,15 +111,11 @@ export async function outlastOverload<T>(
   signal: AbortSignal,
   step: () => Promise<T>,
 ): Promise<T> {
-  for (;;) {
-    try {
-      return await step();
-    } catch (error) {
-      if (!failedWith(error, "busy")) throw error;
-    }
+  return await retrying(step, async (error) => {
+    if (!failedWith(error, "busy")) throw error;
     await pause(clock, SESSION_RETRY_MS, signal);
     signal.throwIfAborted();
-  }
+  });
 }
 
 /**

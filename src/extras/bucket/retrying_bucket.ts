@@ -1,4 +1,4 @@
-import { backoffMs } from "../../base/backoff.ts";
+import { backoffMs, retrying } from "../../base/backoff.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -81,21 +81,17 @@ export class RetryingBucket implements Bucket {
 
   async #retry<T>(request: () => Promise<T>): Promise<T> {
     const endMs = this.#clock.nowMs() + RETRY_MS_MAX;
-    for (let retries = 0;; retries++) {
-      try {
-        return await request();
-      } catch (error) {
-        if (error instanceof DatabaseRejectedError && retries > 0) {
-          // Safety: a rejection promises that the call had no effect, which an earlier attempt may
-          // have had.
-          throw new Error(error.message, { cause: error });
-        }
-        const isPermanent = error instanceof DatabaseRejectedError ||
-          error instanceof StoreDataError;
-        const isLast = retries + 1 === ATTEMPTS_MAX || this.#clock.nowMs() >= endMs;
-        if (isPermanent || isLast) throw error;
+    return await retrying(request, async (error, retries) => {
+      if (error instanceof DatabaseRejectedError && retries > 0) {
+        // Safety: a rejection promises that the call had no effect, which an earlier attempt may
+        // have had.
+        throw new Error(error.message, { cause: error });
       }
+      const isPermanent = error instanceof DatabaseRejectedError ||
+        error instanceof StoreDataError;
+      const isLast = retries + 1 === ATTEMPTS_MAX || this.#clock.nowMs() >= endMs;
+      if (isPermanent || isLast) throw error;
       await this.#waits.wait(this.#clock, backoffMs(RETRY, retries, this.#prng));
-    }
+    });
   }
 }

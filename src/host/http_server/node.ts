@@ -7,6 +7,7 @@ import { acceptWebSocket } from "../../net/websocket/upgrade.ts";
 import { canonicalAddress } from "../../net/x509/ip_address.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { offerUpgrade } from "../../net/channel/web_socket_upgrade.ts";
+import { logError } from "../../platform/warnings.ts";
 import { type FetchTarget, socketLimits } from "./fetch_target.ts";
 import { headersOf, restoreConnection } from "./node_upgrade.ts";
 
@@ -174,9 +175,4 @@ function takeOver(
   const checks = PLATFORM_CLOCK.every(CHECK_MS, () => connection.check(PLATFORM_CLOCK.nowMs()));
   connection.closed.then(() => checks.stop());
   connection.serve();
-}
-
-function logError(error: unknown): void {
-  // deno-lint-ignore no-console -- there is no caller to report to, and failures must be visible
-  console.error("kvorum:", error);
 }

@@ -7,7 +7,7 @@ import fs from "node:fs";
 import { toNamespacedPath } from "node:path";
 import process from "node:process";
 import { setTimeout as delay } from "node:timers/promises";
-import { backoffMs } from "../../base/backoff.ts";
+import { backoffMs, retrying } from "../../base/backoff.ts";
 import { codeOf } from "./file_error.ts";
 
 /** A rename over an open file fails with the same error as a missing permission. */
@@ -27,14 +27,10 @@ const INVALID_HANDLE = -1n;
 export async function retryWhileInUse<T>(operation: () => Promise<T>): Promise<T> {
   if (process.platform !== "win32") return await operation();
   const endMs = performance.now() + IN_USE_TIMEOUT_MS;
-  for (let retries = 0;; retries++) {
-    try {
-      return await operation();
-    } catch (error) {
-      if (!IN_USE.includes(codeOf(error)) || performance.now() > endMs) throw error;
-    }
+  return await retrying(operation, async (error, retries) => {
+    if (!IN_USE.includes(codeOf(error)) || performance.now() > endMs) throw error;
     await delay(backoffMs(RETRY, retries));
-  }
+  });
 }
 
 /** The part of `bun:ffi` that calls Windows. */

@@ -1,3 +1,4 @@
+import { retrying } from "../../../base/backoff.ts";
 import { pause } from "../../../platform/wait.ts";
 import { LEASE, type LeaseRevokeResponse } from "../../../proto/lease.ts";
 import type { KvorumClient } from "../../client.ts";
@@ -15,15 +16,13 @@ export async function revokeLease(
 ): Promise<LeaseRevokeResponse["entry"]> {
   const { clock, shutdown } = client;
   const endMs = clock.nowMs() + client.deadlineMs;
-  for (;;) {
-    try {
-      return await client.call(LEASE.LeaseRevoke, () => ({ id, entry: {} }), ({ entry }) => entry);
-    } catch (error) {
-      const isLate = clock.nowMs() + SESSION_RETRY_MS >= endMs || shutdown.signal.aborted;
-      const wasNotResent = error instanceof OutcomeUnknownError &&
-        error.message.endsWith(NOT_RESENT);
-      if (isLate || !wasNotResent) throw error;
-    }
+  const attempt = () =>
+    client.call(LEASE.LeaseRevoke, () => ({ id, entry: {} }), ({ entry }) => entry);
+  return await retrying(attempt, async (error) => {
+    const isLate = clock.nowMs() + SESSION_RETRY_MS >= endMs || shutdown.signal.aborted;
+    const wasNotResent = error instanceof OutcomeUnknownError &&
+      error.message.endsWith(NOT_RESENT);
+    if (isLate || !wasNotResent) throw error;
     await pause(clock, SESSION_RETRY_MS, shutdown.signal);
-  }
+  });
 }

@@ -1,6 +1,6 @@
 /** Multipart uploads and ranged reads, for objects that must not be in memory at once. */
 import { DatabaseRejectedError, StoreDataError } from "../../../backend/serverless/errors.ts";
-import { backoffMs } from "../../../base/backoff.ts";
+import { backoffMs, retrying } from "../../../base/backoff.ts";
 import { type FileContent, inBlocks } from "../../../host/backups/file_content.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../../platform/prng.ts";
@@ -100,18 +100,14 @@ export class Transfers {
   /** Repeats a request through a short outage. After a cancellation, it has one attempt. */
   async retry<T>(request: () => Promise<T>): Promise<T> {
     const endMs = PLATFORM_CLOCK.nowMs() + RETRY_FOR.durationMs;
-    for (let attempts = 1;; attempts++) {
-      try {
-        return await request();
-      } catch (error) {
-        this.#signal.throwIfAborted();
-        const isPermanent = error instanceof DatabaseRejectedError ||
-          error instanceof StoreDataError;
-        const isLast = attempts >= RETRY_FOR.attempts && PLATFORM_CLOCK.nowMs() >= endMs;
-        if (isPermanent || isLast) throw error;
-      }
-      await pause(PLATFORM_CLOCK, backoffMs(RETRY, attempts - 1, PLATFORM_PRNG), this.#signal);
-    }
+    return await retrying(request, async (error, retries) => {
+      this.#signal.throwIfAborted();
+      const isPermanent = error instanceof DatabaseRejectedError ||
+        error instanceof StoreDataError;
+      const isLast = retries + 1 >= RETRY_FOR.attempts && PLATFORM_CLOCK.nowMs() >= endMs;
+      if (isPermanent || isLast) throw error;
+      await pause(PLATFORM_CLOCK, backoffMs(RETRY, retries, PLATFORM_PRNG), this.#signal);
+    });
   }
 
   /** Cancels the requests in progress. */

@@ -1,4 +1,5 @@
 /** Finds one job, at a cost that does not grow with the backlog. */
+import { retrying } from "../../../base/backoff.ts";
 import { invalidArgument } from "../../../client/calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client/client.ts";
 import { CompactedError } from "../../../client/errors.ts";
@@ -100,13 +101,9 @@ export async function itemOf(
  * Repeats reads of one revision if that is compacted meanwhile. Their deadline ends the attempts.
  */
 export async function despiteCompaction<T>(read: () => Promise<T>): Promise<T> {
-  for (;;) {
-    try {
-      return await read();
-    } catch (error) {
-      if (!(error instanceof CompactedError)) throw error;
-    }
-  }
+  return await retrying(read, (error) => {
+    if (!(error instanceof CompactedError)) throw error;
+  });
 }
 
 async function firstFound(
