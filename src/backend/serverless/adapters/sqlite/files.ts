@@ -30,7 +30,7 @@ export function createPrivateFile(path: string): void {
   try {
     fs.closeSync(fs.openSync(path, "wx", 0o600));
   } catch (cause) {
-    const code = codeOf(cause);
+    const code = Object(cause).code;
     let problem = code === "ENOENT" ? "its directory does not exist" : messageOf(cause);
     if (code === "EEXIST") {
       const existing = fs.existsSync(path) ? statOf(path) : undefined;
@@ -54,7 +54,7 @@ export function sizeOf(path: string): number | null {
     const stats = fs.statSync(path);
     return stats.isFile() ? stats.size : null;
   } catch (error) {
-    if (codeOf(error) === undefined) throw error;
+    if (Object(error).code === undefined) throw error;
     return null;
   }
 }
@@ -73,7 +73,7 @@ export function shareCompanions(path: string): void {
   } catch (error) {
     // SQLite reports a problem of the file system at its first write. It needs no Deno permission
     // for the journal.
-    if (codeOf(error) === undefined && (error as Error).name !== "NotCapable") throw error;
+    if (Object(error).code === undefined && (error as Error).name !== "NotCapable") throw error;
   }
 }
 
@@ -166,7 +166,7 @@ export function isLackOfSpace(error: unknown): boolean {
 }
 
 function spaceProblemOf(error: unknown): string | null {
-  return NO_SPACE.find(([text]) => text.test(`${codeOf(error)} ${error}`))?.[1] ?? null;
+  return NO_SPACE.find(([text]) => text.test(`${Object(error).code} ${error}`))?.[1] ?? null;
 }
 
 /** SQLite keeps the journal beside the target of a symbolic link. */
@@ -181,7 +181,7 @@ function earlierPageCountIn(journal: string): number {
     file = fs.openSync(journal, "r");
   } catch (error) {
     // Another process has just finished creating the database.
-    if (codeOf(error) === "ENOENT") return 0;
+    if (Object(error).code === "ENOENT") return 0;
     throw error;
   }
   try {
@@ -202,10 +202,6 @@ function ifPermitted(change: () => void): void {
   } catch (error) {
     // Some file systems have no owners, and Deno's errors for these calls carry no code.
     const refusal = /EPERM|EACCES|EINVAL|ENOTSUP|ENOSYS|not permitted|not supported/i;
-    if (!refusal.test(`${codeOf(error)} ${error}`)) throw error;
+    if (!refusal.test(`${Object(error).code} ${error}`)) throw error;
   }
-}
-
-function codeOf(error: unknown): string | undefined {
-  return (error as { code?: string } | null)?.code;
 }
