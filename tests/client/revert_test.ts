@@ -1,4 +1,5 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { listChanges } from "../../src/client/journal/list_changes.ts";
 import {
   CompactedError,
   keepChanges,
@@ -210,6 +211,17 @@ Deno.test("revert() to a time uses the history for a revision that was too large
     assertEquals(namesIn(await revert(client, FLAGS, { to, dryRun: true })), [["f/a"], [], []]);
     await client.compact(revision);
     await assertRejects(() => revert(client, FLAGS, { to }), CompactedError, "no longer known");
+  }));
+
+Deno.test("revert() refuses the millisecond of a change, and names the revisions around it", () =>
+  withClient(async ({ client, pass }) => {
+    await keepChanges(client, "f/");
+    await pass(1_000);
+    const { revision } = await client.put("f/a", "broken");
+    const [{ at }] = (await listChanges(client, FLAGS)).changes;
+    const advice = `revision ${revision - 1} to undo that change, or ${revision} to keep it`;
+    await assertRejects(() => revert(client, FLAGS, { to: at }), KvorumError, advice);
+    assertEquals(namesIn(await revert(client, FLAGS, { to: new Date(+at + 1) })), [[], [], []]);
   }));
 
 Deno.test("revertAsShown() writes only the difference of its preview", () =>

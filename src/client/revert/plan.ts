@@ -97,6 +97,7 @@ export async function planRevert(
   const byHistory = typeof to === "number" ? await planByHistory(client, range, to, wait) : null;
   if (byHistory !== null) return byHistory;
   const past = await readPast(client, range, to, wait);
+  if (typeof to !== "number" && past !== null) await refuseTie(client, range, to, past, wait);
   if (past?.isComplete) return await planByJournal(client, range, past, wait);
   if (typeof to === "number") throw unknownTargetError(past);
   if (past === null) throw noJournalError();
@@ -104,6 +105,23 @@ export async function planRevert(
   const plan = past.revision === 0 ? null : await planByHistory(client, range, past.revision, wait);
   if (plan === null) throw unknownTargetError(past);
   return plan;
+}
+
+/** A change in the target's millisecond may have come before or after the caller read its clock. */
+async function refuseTie(
+  client: KvorumClient,
+  range: KeyRange,
+  to: Date,
+  { revision }: PastResponse,
+  wait: WaitOptions,
+): Promise<void> {
+  const before = (await readPast(client, range, new Date(+to - 1), wait))?.revision ?? 0;
+  if (before === 0 || before >= revision) return;
+  throw new KvorumError(
+    "INVALID_ARGUMENT",
+    "the range changed in the millisecond of that time, so nothing was reverted: name revision " +
+      `${before} to undo that change, or ${revision} to keep it`,
+  );
 }
 
 /** Returns null if no journal covers the range, as on etcd and on older releases. */

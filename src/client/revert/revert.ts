@@ -15,8 +15,8 @@ const ATTEMPTS_MIN = 3;
 /** Options of {@linkcode revert}. */
 export interface RevertOptions extends WaitOptions {
   /**
-   * The target: a revision, or a time if a journal covers the range. A change in the millisecond of
-   * that time stays.
+   * The target: a revision, or a time if a journal covers the range. A time is refused if the range
+   * changed in that very millisecond.
    */
   readonly to: number | Date;
   /**
@@ -53,8 +53,9 @@ export interface RevertResult {
  * run does not check. In a larger range it changes at most 4,095, and needs feature level 7.
  *
  * @throws {CompactedError} if the target is no longer known in full
- * @throws {KvorumError} `INVALID_ARGUMENT` if the revert is too large, `FAILED_PRECONDITION` for a
- * time without a journal, and `ABORTED` if the range kept changing. None of these changes a key.
+ * @throws {KvorumError} `INVALID_ARGUMENT` if the revert is too large or its time ambiguous,
+ * `FAILED_PRECONDITION` for a time without a journal, and `ABORTED` if the range kept changing.
+ * None of these changes a key.
  *
  * @example Undo a mistaken delete
  * ```ts

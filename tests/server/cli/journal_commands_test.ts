@@ -72,6 +72,7 @@ Deno.test("kvorum revert shows the difference, and writes it only if the user ag
       await cli.succeeds("revert f/ --to 2027-01-31T10:00:02+01:00 --dry-run --yes"),
       `${difference}Would revert 2 keys to revision 2\n`,
     );
+    assertStringIncludes((await cli.run("revert f: --to 2".split(" "))).stderr, "add --prefix");
     const revert = "revert f/ --to 2".split(" ");
     for (
       const [reply, advice] of [["", "add --yes"], ["\n", "Nothing"], ["yesterday\n", "Nothing"]]

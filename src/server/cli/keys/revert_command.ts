@@ -26,7 +26,9 @@ function parseTarget(text: string): number | Date {
 
 function rangeOf({ args: [key], flags }: Invocation): KeyRange {
   if (key === "") throw new CommandError("KEY is empty: name a key or a prefix");
-  return flags.boolean("prefix") || key.endsWith("/") ? { prefix: key } : key;
+  if (flags.boolean("prefix") || key.endsWith("/")) return { prefix: key };
+  if (/[:.]$/.test(key)) throw new CommandError("KEY ends in a separator: add --prefix");
+  return key;
 }
 
 async function run(invocation: Invocation): Promise<number> {
