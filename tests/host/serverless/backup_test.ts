@@ -71,3 +71,18 @@ Deno.test("restoreStore() reads chunks of any size, and rejects a corrupt stream
     await assertRejects(() => restoreStore(wrong as never, { kv, name: "text" }), TypeError);
   }
 });
+
+Deno.test("no empty store opens after a restore has failed midway, and the restore repeats", async () => {
+  const directory = tempDirectory();
+  await using source = await openStore({ database: sqliteDatabase(`${directory}/source.db`) });
+  await source.client.put("key", "value");
+  const backup = await new Response(snapshot(source.client)).bytes();
+  const location = () => ({ database: sqliteDatabase(`${directory}/copy.db`) });
+  const failing = location();
+  failing.database.publishSnapshot = () => Promise.reject(new StoreDataError("interrupted"));
+  await assertRejects(() => restoreStore(backup, failing), Error, "interrupted");
+  await assertRejects(() => openStore(location()), StoreDataError, "did not finish");
+  await restoreStore(backup, location());
+  await using copy = await openStore(location());
+  assertEquals((await copy.client.get("key"))?.text(), "value");
+});

@@ -8,7 +8,7 @@ import { unloadableSnapshot } from "../errors.ts";
 import { LogState } from "../log/log_state.ts";
 import { holdsCheckpoint, MemoryEngine } from "../memory_engine.ts";
 import { type BackupSource, chunksOf, verified } from "../snapshots/backup_source.ts";
-import { builderOf, loadOrCreate, markRestore, type StoreBuilder } from "../snapshots/bootstrap.ts";
+import { builderOf, loadOrCreate, type StoreBuilder } from "../snapshots/bootstrap.ts";
 import { saveCheckpoint, type Snapshot } from "../snapshots/snapshots.ts";
 import { PAGED_QUOTA_BYTES, type PageStorage } from "./page_storage.ts";
 import { PagedEngine } from "./paged_engine.ts";
@@ -37,8 +37,7 @@ export class PagedLoader implements EngineLoader {
   /** Streams the backup into pages, in bounded memory. */
   readBackup(backup: BackupSource, clock: Clock): Promise<StoreBuilder> {
     const chunks = verified(chunksOf(backup));
-    const build = this.#builderOf((paging) => importBackup(chunks, paging, clock));
-    return Promise.resolve((database) => markRestore(database).then(() => build(database)));
+    return Promise.resolve(this.#builderOf((paging) => importBackup(chunks, paging, clock)));
   }
 
   #builderOf(fill: (paging: PagingOptions) => PagedMachine | Promise<PagedMachine>): StoreBuilder {
