@@ -30,6 +30,7 @@ type Log = Pick<db.LogTail, "entries" | "tip">;
 /** A store in a bucket: a {@linkcode Ring} for the log, a {@linkcode Mailbox}, and snapshots. */
 export class BucketDatabase implements db.SharedDatabase {
   readonly kind = "bucket";
+  readonly localPath = null;
   readonly entryBytesMax = REQUEST_BYTES_LIMIT + 65_536;
   readonly hasCostlyReads = true;
   readonly keepsReplacedSnapshots = true;

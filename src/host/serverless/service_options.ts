@@ -4,7 +4,12 @@ import type { StoreEvent } from "../../backend/serverless/events.ts";
 import type { StoreOptions } from "../../backend/serverless/options.ts";
 import type { SharedLog } from "../../backend/serverless/shared_log.ts";
 import { REQUEST_BYTES_LIMIT, TXN_OPERATIONS_MAX } from "../../base/limits.ts";
-import { backupError, type BackupPlan, type HostBackups } from "../backups/plan.ts";
+import {
+  backupError,
+  type BackupHost,
+  type BackupPlan,
+  type HostBackups,
+} from "../backups/plan.ts";
 
 /** The limits of one request. */
 export function limitsOf({ maxTxnOps }: Pick<StoreOptions, "maxTxnOps">): KvLimits {
@@ -20,11 +25,11 @@ export function attachBackups(
   plan: BackupPlan | null,
   backend: SharedLog,
   onEvent: (event: StoreEvent) => void,
-  onBackup: () => void = () => {},
+  host: Pick<BackupHost, "dataPath" | "onBackup">,
 ): HostBackups | null {
   return plan && plan.attach({
     backend,
-    onBackup,
+    ...host,
     onFailure: (cause) => onEvent({ type: "backupFailed", error: backupError(plan, cause) }),
   });
 }

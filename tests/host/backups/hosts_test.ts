@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import fs from "node:fs";
+import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { status } from "../../../src/client/admin/mod.ts";
 import { bucketBackups } from "../../../src/extras/bucket/backups/mod.ts";
 import { InProcessMember, restoreMember } from "../../../src/host/embedded/mod.ts";
@@ -86,6 +87,13 @@ for (const open of [openStore, openLocalStore]) {
     assertEquals((await restored.client.get("key")).text(), "old");
   });
 }
+
+Deno.test("a store on SQLite knows whether its backups share its disk", async () => {
+  const database = sqliteDatabase(`${tempDirectory()}/store.db`);
+  await using store = await openStore({ database, backup: directoryBackups(tempDirectory()) });
+  await store.backUpIfDue();
+  assertMatch((await status(store.client)).backup.notes.join(), /share a file system/);
+});
 
 Deno.test("a store reports a failed backup to its program, status and metrics, and serves on", async () => {
   using kv = await Deno.openKv(":memory:");

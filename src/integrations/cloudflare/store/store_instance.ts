@@ -76,7 +76,7 @@ export async function openInstance(
     const onBackup = () => warnOfOwnTables(storage);
     const plan = backsUp ? planOf(options.backup) : null;
     if (plan !== null) await plan.prepare();
-    const backups = attachBackups(plan, log, onEvent, onBackup);
+    const backups = attachBackups(plan, log, onEvent, { onBackup });
     const services = createServices(log, {
       ...limitsOf(options),
       ...backups && { backups: backups.monitor },

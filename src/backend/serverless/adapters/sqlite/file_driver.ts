@@ -80,7 +80,7 @@ export class FileDriver implements SoleSqlDriver {
   readonly kind = "SQLite";
   readonly isExclusive: boolean;
   readonly billsRows = false;
-  readonly #path: string;
+  readonly path: string;
   readonly #Database: typeof DatabaseSync;
   readonly #statements = new Map<string, StatementSync>();
   readonly #lockFile: LockFile;
@@ -115,7 +115,7 @@ export class FileDriver implements SoleSqlDriver {
       );
     }
     this.isExclusive = isExclusive;
-    this.#path = path;
+    this.path = path;
     this.#Database = sqlite.DatabaseSync;
     this.#lockFile = new LockFile(path, sqlite.DatabaseSync);
   }
@@ -140,7 +140,7 @@ export class FileDriver implements SoleSqlDriver {
   async #own(): Promise<void> {
     // Connecting creates the reserve.
     await this.#retryWhileBusy(() => this.#attempt("read", () => {}));
-    this.#ownerLock = await lockAsOwner(this.#path).catch((error) => {
+    this.#ownerLock = await lockAsOwner(this.path).catch((error) => {
       this.#disconnect();
       throw classify(error);
     });
@@ -157,7 +157,7 @@ export class FileDriver implements SoleSqlDriver {
         if (error instanceof WalModeError) this.#disconnect();
         if (!isBusy(error)) throw this.#failureOf(error);
         if (performance.now() > deadlineAtMs) {
-          throw ownershipError(this.#path, this.isExclusive) ?? classify(error);
+          throw ownershipError(this.path, this.isExclusive) ?? classify(error);
         }
       }
       await setTimeout(LOCK_RETRY_MS);
@@ -226,8 +226,8 @@ export class FileDriver implements SoleSqlDriver {
   }
 
   beginSalvage(): void {
-    if (sizeOf(this.#path) === null) {
-      throw new DatabaseRejectedError(`there is no SQLite file at ${this.#path}`);
+    if (sizeOf(this.path) === null) {
+      throw new DatabaseRejectedError(`there is no SQLite file at ${this.path}`);
     }
     this.#isSalvaging = true;
   }
@@ -242,7 +242,7 @@ export class FileDriver implements SoleSqlDriver {
     if (isOwner && isStorageFull(error)) {
       // The next write may be the deletion that makes space, so it must not need any.
       this.#mayLackSpace = false;
-      renewReserve(this.#connection!, this.#path);
+      renewReserve(this.#connection!, this.path);
     }
     return error;
   }
@@ -257,7 +257,7 @@ export class FileDriver implements SoleSqlDriver {
   watch(onChange: () => void, onEnd: (error: unknown) => void): Stoppable {
     try {
       // A copied database has no journal yet.
-      const watcher = watch(prepareJournal(this.#path), (event) => {
+      const watcher = watch(prepareJournal(this.path), (event) => {
         onChange();
         // A write in SQLite's default mode deletes the journal. The watcher would miss the next
         // one.
@@ -303,7 +303,7 @@ export class FileDriver implements SoleSqlDriver {
     this.#checkFile();
     const isOwner = this.isExclusive && !this.#isSalvaging;
     // Connecting writes the first page of a new file.
-    const mayWrite = mode === "write" || isOwner || !this.#isConfigured && sizeOf(this.#path) === 0;
+    const mayWrite = mode === "write" || isOwner || !this.#isConfigured && sizeOf(this.path) === 0;
     this.#lockFile.acquire(mayWrite ? "write" : "read");
     try {
       this.#connect();
@@ -318,7 +318,7 @@ export class FileDriver implements SoleSqlDriver {
     connection.exec(mode === "write" ? "BEGIN IMMEDIATE" : "BEGIN");
     try {
       // Under the write lock, no other process deletes the journal before SQLite opens it.
-      if (mode === "write") shareCompanions(this.#path);
+      if (mode === "write") shareCompanions(this.path);
       const result = work(this.#query);
       // Another program can change the mode between any two transactions.
       rejectWalMode(this.#query("PRAGMA journal_mode"));
@@ -348,11 +348,11 @@ export class FileDriver implements SoleSqlDriver {
   #checkFile(): void {
     if (this.#isClosed) throw closedError(this.kind);
     if (this.#inode === null) {
-      createPrivateFile(this.#path);
-      this.#inode = inodeOf(this.#path);
+      createPrivateFile(this.path);
+      this.#inode = inodeOf(this.path);
     }
     // Safety: other processes would write to the new file while this one reads the old one.
-    if (inodeOf(this.#path) !== this.#inode) {
+    if (inodeOf(this.path) !== this.#inode) {
       throw new StoreDataError(
         "The SQLite file was deleted or replaced while the store was open. Open the store again",
       );
@@ -361,22 +361,22 @@ export class FileDriver implements SoleSqlDriver {
 
   #connect(): void {
     this.#connection ??= this.#isSalvaging
-      ? new this.#Database(this.#path, SALVAGE_OPTIONS)
-      : new this.#Database(this.#path);
+      ? new this.#Database(this.path, SALVAGE_OPTIONS)
+      : new this.#Database(this.path);
     if (this.#isConfigured) return;
     if (this.#isSalvaging) this.#connection.exec(SALVAGE_PRAGMAS);
     else {
-      configure(this.#connection, this.#path);
-      if (this.isExclusive) takeOwnership(this.#connection, this.#path);
+      configure(this.#connection, this.path);
+      if (this.isExclusive) takeOwnership(this.#connection, this.path);
     }
     this.#isConfigured = true;
   }
 
   async #checkBeforeOpening(): Promise<void> {
-    await requireNoOwner(this.#path);
+    await requireNoOwner(this.path);
     // SQLite would open the remains of a file as a new database.
     const deadlineAtMs = performance.now() + CREATION_MS_MAX;
-    for (let problem; (problem = truncationOf(this.#path)) !== null;) {
+    for (let problem; (problem = truncationOf(this.path)) !== null;) {
       if (performance.now() > deadlineAtMs) throw corruptionError(this.kind, problem);
       await setTimeout(CREATION_RETRY_MS);
     }
@@ -398,7 +398,7 @@ export class FileDriver implements SoleSqlDriver {
   }
 
   #requireSpace(): void {
-    const problem = lackOfSpace(this.#path, this.#boundBytes + COMMIT_OVERHEAD_BYTES);
+    const problem = lackOfSpace(this.path, this.#boundBytes + COMMIT_OVERHEAD_BYTES);
     if (problem !== null) throw new DatabaseRejectedError(`SQLite cannot write: ${problem}`);
   }
 }
