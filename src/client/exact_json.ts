@@ -5,7 +5,8 @@ const SOURCE_JSON = JSON as { rawJSON?(text: string): unknown };
 
 /** A double keeps 15 digits, and any exponent of two digits. */
 const MAY_ROUND = /[\d.]{16}|\d[eE][+-]?\d{3}/;
-const NUMBER = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/;
+const LONG_INTEGER_TEXT = /^"(-?[1-9]\d{15,})"$/;
+const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
 /** A number that JavaScript rounds, such as a 64-bit ID. JSON writes it with its own digits. */
@@ -49,7 +50,7 @@ export function parseExact(json: string): unknown {
   );
 }
 
-/** Whether `Number` changes a part of {@linkcode parseExact}'s result by more than trailing zeros. */
+/** Whether `Number` drops more than zeros from a part of {@linkcode parseExact}'s result. */
 export function losesDigits(part: unknown): boolean {
   const token = part instanceof ExactNumber ? JSON.stringify(part) : part;
   return typeof token === "string" && isRounded(token) &&
@@ -58,23 +59,33 @@ export function losesDigits(part: unknown): boolean {
 
 /**
  * A function sees only the rounded form of a long number, so it cannot move one to another field.
- * That also holds if a schema converts between the number and its text.
+ * That also holds if a schema converts between an integer and its text.
  * @throws {TypeError} if `after` has such a rounded form more often than `before`
  */
 export function refuseRoundedCopy(before: string, after: string): void {
   if (!MAY_ROUND.test(before)) return;
   const [stored, written] = [before, after].map((json) =>
-    Map.groupBy(json.match(STRING_OR_NUMBER) ?? [], (token) => token.replace(/^"|"$/g, ""))
+    Map.groupBy(
+      json.match(STRING_OR_NUMBER) ?? [],
+      (token) => token.replace(LONG_INTEGER_TEXT, "$1"),
+    )
   );
-  const isCopied = [...stored.keys()].filter(losesDigits).some((token) => {
-    const rounded = `${Number(token)}`;
-    return (written.get(rounded)?.length ?? 0) > (stored.get(rounded)?.length ?? 0);
-  });
+  const isCopied = [...stored.keys()].filter((it) => losesDigits(it) && !isDouble(it)).some(
+    (token) => {
+      const rounded = `${Number(token)}`;
+      return (written.get(rounded)?.length ?? 0) > (stored.get(rounded)?.length ?? 0);
+    },
+  );
   if (isCopied) {
     throw new TypeError(
       "Cannot move or copy a number that JavaScript rounds: store it as text, or use a codec",
     );
   }
+}
+
+/** Whether a token has the 17 digits with which C and other languages print a double. */
+export function isDouble(token: string): boolean {
+  return token.includes(".") && Number(token).toPrecision(17) === token;
 }
 
 function isRounded(token: string): boolean {

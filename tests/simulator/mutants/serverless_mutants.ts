@@ -300,7 +300,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a replaced SQLite file goes unnoticed",
     file: "backend/serverless/adapters/sqlite/file_driver.ts",
-    search: "inodeOf(this.#path) !== this.#inode",
+    search: "inodeOf(this.path) !== this.#inode",
     replace: "false",
     caughtBy: [
       "backend/serverless/sqlite/sqlite_test.ts",

@@ -1,12 +1,12 @@
 /**
  * Finds the fields to which an update assigns the fallback that they show. That may demote an
- * unknown role to "viewer", or only save a form's draft, so it is refused unless null is stored.
+ * unknown role to "viewer", or only save a form's draft, so it is refused unless they are empty.
  *
  * A trial on the stored values shows an assignment. But such a value may send the function into
  * another branch, or make it throw. So further trials keep the field out of spreads, to see if the
  * function names it.
  */
-import { hidesData, type Origin } from "./origins.ts";
+import { hidesData, isEmpty, type Origin } from "./origins.ts";
 import { describe, isSame, partAt, partOf, withParts } from "./parts.ts";
 import { isSameSpelling, issuePaths, type Schema, validate } from "./read_back.ts";
 import { HiddenDataError } from "./restore.ts";
@@ -43,12 +43,12 @@ export function tryFallbacks(
         if (!has(copy, leaf.shown) || traced.origins.get(fieldOf(copy))?.includes(leaf)) continue;
         const twinHas = (it: Traced | null, part: unknown) =>
           it !== null && at < copiesIn(it).length && has(copiesIn(it)[at], part);
-        // Each is null if its trial says nothing. A stored null holds no data to protect.
+        // Each is null if its trial says nothing. An empty value holds no data to protect.
         const isNamed = isField(fallback) && leaf.shown !== undefined
           ? unlisted && twinHas(unlisted, leaf.shown)
           : null;
         const isSet = raw === null
-          ? leaf.stored === null ? isNamed : null
+          ? isEmpty(leaf.stored) ? isNamed : null
           : twinHas(raw, leaf.shown) && !twinHas(raw, leaf.stored);
         if (isSet !== true && isNamed === false || isSet === false && isNamed === null) continue;
         // The function has named the field only to copy it, or to give it a default.
@@ -56,7 +56,7 @@ export function tryFallbacks(
         // Safety: an item has no tag, and an object without one may have been parsed again.
         const isTraced = !isItem && (!holder || traced.copies.has(holder));
         if (!isSet || isNamed === false || !isTraced) throw new HiddenDataError();
-        if (leaf.stored !== null) throw assignedError(leaf);
+        if (!isEmpty(leaf.stored)) throw assignedError(leaf);
         traced.assigned.set(leaf, [...traced.assigned.get(leaf) ?? [], holder && copy]);
       }
     }
@@ -119,6 +119,9 @@ function alteredIn(origin: Origin, holder?: Origin): Altered[] {
 function isRespelled({ stored, shown }: Origin): boolean {
   // deno-lint-ignore kvorum/simulated -- this reads no clock
   if (shown instanceof Date) return +new Date(stored as string ?? NaN) === +shown;
+  if (typeof shown === "boolean") {
+    return [+shown, `${+shown}`, `${shown}`].includes(stored as string);
+  }
   if (typeof shown !== "number") return isSameSpelling(stored, shown);
   const text = typeof stored === "string" ? stored.trim() : JSON.stringify(stored);
   return text !== "" && Number(text) === shown;

@@ -1,7 +1,7 @@
-/** Finds a fallback or a rounded number that an update takes to a place without its stored value. */
+/** Finds a fallback or a rounded number that an update moves without its stored value. */
 import { losesDigits } from "../../../client/exact_json.ts";
-import { hidesData, type Origin } from "./origins.ts";
-import { describe, differences, fingerprint, partAt, type Path } from "./parts.ts";
+import { hidesData, isEmpty, type Origin } from "./origins.ts";
+import { describe, differences, fingerprint, isSame, partAt, type Path } from "./parts.ts";
 import { type NewTag, showingStored, type Traced, tryRun, type Update } from "./tags.ts";
 
 /**
@@ -15,7 +15,11 @@ export function tryMoves(
   update: Update,
   newTag: NewTag,
 ): (traced: Traced, json: unknown) => void {
-  const leaves = [...fallbacks.filter(({ stored }) => stored !== null), ...roundedIn(update.root)];
+  const all = leavesOf(update.root);
+  const rounded = all.filter((it) =>
+    it.shown !== undefined && losesDigits(it.stored) && hidesData(it)
+  );
+  const leaves = [...fallbacks.filter(({ stored }) => !isEmpty(stored)), ...rounded];
   const trial = leaves.length === 0 ? null : tryRun(showingStored(update, leaves), newTag);
   if (trial === null) return () => {};
   const shown = new Map(leaves.map((it) => [fingerprint(it.stored), fingerprint(it.shown)]));
@@ -24,6 +28,8 @@ export function tryMoves(
     for (const { path, from, to } of differences(json, trial.value)) {
       const isAlike = fingerprint(from) !== fingerprint(to) && shownOf(from) === shownOf(to);
       if (!isAlike || !hasSameHolders(traced, trial, path)) continue;
+      // A draft assigns a rounded number that is stored nowhere. Its place keeps its digits.
+      if (!all.some(({ stored }) => isSame(stored, to))) continue;
       throw new TypeError(
         `Cannot move or copy stored data to ${describe(path)}, because the schema replaces it or ` +
           "JavaScript rounds it: move the object that holds it, or use a codec",
@@ -39,8 +45,6 @@ function hasSameHolders(traced: Traced, trial: Traced, path: Path): boolean {
   return path.every((_, length) => originAt(traced, length) === originAt(trial, length));
 }
 
-function roundedIn(origin: Origin): Origin[] {
-  if (origin.parts !== null) return [...origin.parts.values()].flatMap(roundedIn);
-  const isRounded = origin.shown !== undefined && losesDigits(origin.stored) && hidesData(origin);
-  return isRounded ? [origin] : [];
+function leavesOf(origin: Origin): Origin[] {
+  return origin.parts === null ? [origin] : [...origin.parts.values()].flatMap(leavesOf);
 }

@@ -3,6 +3,7 @@
  *
  * Invariant: hidden data leaves the store only with a removed object, or an assigned field.
  */
+import { isDouble } from "../../../client/exact_json.ts";
 import { hidesData, isPlain, type Origin } from "./origins.ts";
 import { fingerprint, hasToJson, isObject, isOpaque, isRecord, isSame, partOf } from "./parts.ts";
 import { isSameSpelling } from "./read_back.ts";
@@ -83,8 +84,9 @@ export function restored(traced: Traced, root: Origin, mode: "minimal" | "explic
   function mayBeRebuilt(origin: Origin, isItem: boolean): boolean {
     const { stored, shown, parts } = origin;
     if (parts === null) {
-      return isItem && hidesData(origin) && !kept.has(origin) &&
-        (untraced.has(fingerprint(shown)) || hasNewItem && !isSameSpelling(stored, shown));
+      if (!isItem || !hidesData(origin) || kept.has(origin)) return false;
+      const isHarmless = isSameSpelling(stored, shown) || isDouble(JSON.stringify(stored));
+      return untraced.has(fingerprint(shown)) || hasNewItem && !isHarmless;
     }
     const isList = Array.isArray(shown);
     const within = [...parts.values()];
