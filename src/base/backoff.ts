@@ -16,20 +16,3 @@ export function backoffMs({ minMs, maxMs }: Backoff, retries: number, prng?: Prn
   const fullMs = Math.min(maxMs, minMs * 2 ** Math.min(retries, 64));
   return prng === undefined ? fullMs : fullMs * (0.5 + 0.5 * prng.next());
 }
-
-/**
- * Repeats `attempt` until it succeeds.
- * @param onFailure Throws to give up, or else may delay the next attempt. `retries` counts from 0.
- */
-export async function retrying<T>(
-  attempt: () => Promise<T>,
-  onFailure: (error: unknown, retries: number) => void | Promise<void>,
-): Promise<T> {
-  for (let retries = 0;; retries++) {
-    try {
-      return await attempt();
-    } catch (error) {
-      await onFailure(error, retries);
-    }
-  }
-}

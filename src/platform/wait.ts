@@ -1,4 +1,4 @@
-/** Helpers that wait for a promise with a timeout. */
+/** Helpers that wait for a promise, with a timeout or with retries. */
 import type { Clock } from "../base/clock.ts";
 
 /** Waits for a duration. Resolves early, and does not reject, if the signal aborts. */
@@ -52,5 +52,22 @@ export async function deadline<T>(
   } finally {
     timer.stop();
     signal?.removeEventListener("abort", onAbort);
+  }
+}
+
+/**
+ * Repeats `attempt` until it succeeds.
+ * @param onFailure Throws to give up, or else may delay the next attempt. `retries` counts from 0.
+ */
+export async function retrying<T>(
+  attempt: () => Promise<T>,
+  onFailure: (error: unknown, retries: number) => void | Promise<void>,
+): Promise<T> {
+  for (let retries = 0;; retries++) {
+    try {
+      return await attempt();
+    } catch (error) {
+      await onFailure(error, retries);
+    }
   }
 }

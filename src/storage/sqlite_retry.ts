@@ -1,8 +1,9 @@
 import { sleep } from "../base/sleep.ts";
-import { backoffMs, retrying } from "../base/backoff.ts";
+import { backoffMs } from "../base/backoff.ts";
 import type { Clock } from "../base/clock.ts";
 import { PLATFORM_CLOCK } from "../platform/clock.ts";
 import { PLATFORM_PRNG } from "../platform/prng.ts";
+import { retrying } from "../platform/wait.ts";
 
 /** Shorter than the timeout of a serverless store's calls, so that its error names the lock. */
 export const LOCK_WAIT_MS_MAX = 3_000;

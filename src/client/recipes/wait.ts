@@ -1,4 +1,3 @@
-import { retrying } from "../../base/backoff.ts";
 import { checkWait } from "../calls/arguments.ts";
 import { boundWait } from "../calls/host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
@@ -8,7 +7,7 @@ import type { KeyValue } from "../kv/key_value.ts";
 import type { WatchOptions } from "../watch/watch.ts";
 import { linkSignals } from "../calls/signals.ts";
 import { SESSION_RETRY_MS } from "../limits.ts";
-import { pause } from "../../platform/wait.ts";
+import { pause, retrying } from "../../platform/wait.ts";
 import { brand } from "../realms.ts";
 
 /** Limits on how long a recipe waits. */

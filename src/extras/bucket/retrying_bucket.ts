@@ -1,9 +1,10 @@
-import { backoffMs, retrying } from "../../base/backoff.ts";
+import { backoffMs } from "../../base/backoff.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Prng } from "../../base/prng.ts";
 import { Waits } from "../../backend/waits.ts";
 import { DatabaseRejectedError, StoreDataError } from "../../backend/serverless/errors.ts";
+import { retrying } from "../../platform/wait.ts";
 import {
   type Bucket,
   type BucketContext,

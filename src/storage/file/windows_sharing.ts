@@ -7,7 +7,8 @@ import fs from "node:fs";
 import { toNamespacedPath } from "node:path";
 import process from "node:process";
 import { setTimeout as delay } from "node:timers/promises";
-import { backoffMs, retrying } from "../../base/backoff.ts";
+import { backoffMs } from "../../base/backoff.ts";
+import { retrying } from "../../platform/wait.ts";
 import { codeOf } from "./file_error.ts";
 
 /** A rename over an open file fails with the same error as a missing permission. */

@@ -1,5 +1,4 @@
-import { retrying } from "../../../base/backoff.ts";
-import { pause } from "../../../platform/wait.ts";
+import { pause, retrying } from "../../../platform/wait.ts";
 import { LEASE, type LeaseRevokeResponse } from "../../../proto/lease.ts";
 import type { KvorumClient } from "../../client.ts";
 import { NOT_RESENT, OutcomeUnknownError } from "../../errors.ts";

@@ -1,10 +1,10 @@
 /** Multipart uploads and ranged reads, for objects that must not be in memory at once. */
 import { DatabaseRejectedError, StoreDataError } from "../../../backend/serverless/errors.ts";
-import { backoffMs, retrying } from "../../../base/backoff.ts";
+import { backoffMs } from "../../../base/backoff.ts";
 import { type FileContent, inBlocks } from "../../../host/backups/file_content.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../../platform/prng.ts";
-import { pause } from "../../../platform/wait.ts";
+import { pause, retrying } from "../../../platform/wait.ts";
 
 /** The size of a part and of a range. S3 needs at least 5 MiB, and R2 needs equal sizes. */
 export const PART_BYTES: number = 8 * 1_048_576;

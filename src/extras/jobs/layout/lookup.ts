@@ -1,11 +1,11 @@
 /** Finds one job, at a cost that does not grow with the backlog. */
-import { retrying } from "../../../base/backoff.ts";
 import { invalidArgument } from "../../../client/calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client/client.ts";
 import { CompactedError } from "../../../client/errors.ts";
 import type { KeyValue } from "../../../client/kv/key_value.ts";
 import type { RangeResult } from "../../../client/kv/results.ts";
 import { op } from "../../../client/kv/txn.ts";
+import { retrying } from "../../../platform/wait.ts";
 import {
   firstDueOf,
   isJobId,
