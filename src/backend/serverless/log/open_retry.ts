@@ -1,6 +1,7 @@
 import { backoffMs } from "../../../base/backoff.ts";
 import type { Clock } from "../../../base/clock.ts";
 import type { Prng } from "../../../base/prng.ts";
+import { retrying } from "../../../platform/wait.ts";
 import { Waits } from "../../waits.ts";
 import { DatabaseUnavailableError } from "../errors.ts";
 import type { GuardedDatabase } from "./guarded_database.ts";
@@ -38,19 +39,15 @@ export async function retryWhileUnavailable<T>(
   };
   signal?.addEventListener("abort", onAbort);
   try {
-    for (let failures = 0;; failures++) {
-      try {
-        const result = await attempt();
-        signal?.throwIfAborted();
-        return result;
-      } catch (error) {
-        signal?.throwIfAborted();
-        const pauseMs = backoffMs(RETRY, failures, prng);
-        const isLate = clock.nowMs() + pauseMs >= deadlineAtMs;
-        if (!(error instanceof DatabaseUnavailableError) || isLate) throw error;
-        await waits.wait(clock, pauseMs);
-      }
-    }
+    const result = await retrying(attempt, async (error, retries) => {
+      signal?.throwIfAborted();
+      const pauseMs = backoffMs(RETRY, retries, prng);
+      const isLate = clock.nowMs() + pauseMs >= deadlineAtMs;
+      if (!(error instanceof DatabaseUnavailableError) || isLate) throw error;
+      await waits.wait(clock, pauseMs);
+    });
+    signal?.throwIfAborted();
+    return result;
   } finally {
     signal?.removeEventListener("abort", onAbort);
   }
