@@ -5,8 +5,7 @@ const SOURCE_JSON = JSON as { rawJSON?(text: string): unknown };
 
 /** A double keeps 15 digits, and any exponent of two digits. */
 const MAY_ROUND = /[\d.]{16}|\d[eE][+-]?\d{3}/;
-const LONG_INTEGER_TEXT = /^"(-?[1-9]\d{15,})"$/;
-const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
+const NUMBER = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
 /** A number that JavaScript rounds, such as a 64-bit ID. JSON writes it with its own digits. */
@@ -59,28 +58,30 @@ export function losesDigits(part: unknown): boolean {
 
 /**
  * A function sees only the rounded form of a long number, so it cannot move one to another field.
- * That also holds if a schema converts between an integer and its text.
+ * That also holds if a schema converts between the number and its text.
  * @throws {TypeError} if `after` has such a rounded form more often than `before`
  */
 export function refuseRoundedCopy(before: string, after: string): void {
   if (!MAY_ROUND.test(before)) return;
   const [stored, written] = [before, after].map((json) =>
-    Map.groupBy(
-      json.match(STRING_OR_NUMBER) ?? [],
-      (token) => token.replace(LONG_INTEGER_TEXT, "$1"),
-    )
+    Map.groupBy(json.match(STRING_OR_NUMBER) ?? [], unquotedIfLong)
   );
-  const isCopied = [...stored.keys()].filter((it) => losesDigits(it) && !isDouble(it)).some(
-    (token) => {
-      const rounded = `${Number(token)}`;
-      return (written.get(rounded)?.length ?? 0) > (stored.get(rounded)?.length ?? 0);
-    },
-  );
+  const isCopied = [...stored.keys()].some((token) => {
+    if (!losesDigits(token) || isDouble(token)) return false;
+    const rounded = `${Number(token)}`;
+    return (written.get(rounded)?.length ?? 0) > (stored.get(rounded)?.length ?? 0);
+  });
   if (isCopied) {
     throw new TypeError(
       "Cannot move or copy a number that JavaScript rounds: store it as text, or use a codec",
     );
   }
+}
+
+/** Turns the text of a number into that number, unless it rounds to a short, ordinary one. */
+function unquotedIfLong(token: string): string {
+  const text = token.slice(1, -1);
+  return token[0] === '"' && NUMBER.test(text) && MAY_ROUND.test(`${+text}`) ? text : token;
 }
 
 /** Whether a token has the 17 digits with which C and other languages print a double. */

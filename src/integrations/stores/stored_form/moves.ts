@@ -1,6 +1,6 @@
 /** Finds a fallback or a rounded number that an update moves without its stored value. */
 import { losesDigits } from "../../../client/exact_json.ts";
-import { hidesData, isEmpty, type Origin } from "./origins.ts";
+import { hidesData, type Origin } from "./origins.ts";
 import { describe, differences, fingerprint, isSame, partAt, type Path } from "./parts.ts";
 import { type NewTag, showingStored, type Traced, tryRun, type Update } from "./tags.ts";
 
@@ -19,17 +19,21 @@ export function tryMoves(
   const rounded = all.filter((it) =>
     it.shown !== undefined && losesDigits(it.stored) && hidesData(it)
   );
-  const leaves = [...fallbacks.filter(({ stored }) => !isEmpty(stored)), ...rounded];
+  const leaves = [...fallbacks.filter(({ stored }) => stored !== null), ...rounded];
   const trial = leaves.length === 0 ? null : tryRun(showingStored(update, leaves), newTag);
   if (trial === null) return () => {};
   const shown = new Map(leaves.map((it) => [fingerprint(it.stored), fingerprint(it.shown)]));
   const shownOf = (part: unknown) => shown.get(fingerprint(part)) ?? fingerprint(part);
   return (traced, json) => {
-    for (const { path, from, to } of differences(json, trial.value)) {
+    const changes = differences(json, trial.value);
+    const twins = twinsAmong(changes.length === 0 ? [] : all);
+    for (const { path, from, to } of changes) {
       const isAlike = fingerprint(from) !== fingerprint(to) && shownOf(from) === shownOf(to);
-      if (!isAlike || !hasSameHolders(traced, trial, path)) continue;
-      // A draft assigns a rounded number that is stored nowhere. Its place keeps its digits.
-      if (!all.some(({ stored }) => isSame(stored, to))) continue;
+      const isMoved = isAlike && shown.has(fingerprint(to));
+      // A draft or a deep copy drops the digits, which matters beside a number that rounds alike.
+      const isInDoubt = (isAlike || isSame(to, {})) && shown.has(fingerprint(from)) &&
+        twins.has(fingerprint(from));
+      if (!(isMoved || isInDoubt) || !hasSameHolders(traced, trial, path)) continue;
       throw new TypeError(
         `Cannot move or copy stored data to ${describe(path)}, because the schema replaces it or ` +
           "JavaScript rounds it: move the object that holds it, or use a codec",
@@ -43,6 +47,14 @@ function hasSameHolders(traced: Traced, trial: Traced, path: Path): boolean {
   const originAt = ({ value, origins }: Traced, length: number) =>
     origins.get(partAt(value, path.slice(0, length)))?.[0];
   return path.every((_, length) => originAt(traced, length) === originAt(trial, length));
+}
+
+/** The fingerprints of the stored values that show the same as another in their object or array. */
+function twinsAmong(leaves: readonly Origin[]): Set<string> {
+  const groups = Map.groupBy(leaves, ({ path, shown }) => fingerprint([path.slice(0, -1), shown]));
+  const values = [...groups.values()].filter((group) => group.length > 1)
+    .map((group) => new Set(group.map(({ stored }) => fingerprint(stored))));
+  return new Set(values.flatMap((stored) => stored.size > 1 ? [...stored] : []));
 }
 
 function leavesOf(origin: Origin): Origin[] {

@@ -85,7 +85,8 @@ export function restored(traced: Traced, root: Origin, mode: "minimal" | "explic
     const { stored, shown, parts } = origin;
     if (parts === null) {
       if (!isItem || !hidesData(origin) || kept.has(origin)) return false;
-      const isHarmless = isSameSpelling(stored, shown) || isDouble(JSON.stringify(stored));
+      const isHarmless = isSameSpelling(stored, shown) ||
+        isDouble(JSON.stringify(stored)) && Number(stored) === shown;
       return untraced.has(fingerprint(shown)) || hasNewItem && !isHarmless;
     }
     const isList = Array.isArray(shown);
