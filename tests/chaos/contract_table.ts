@@ -37,9 +37,9 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
     "Each host keeps every guarantee under the faults of its groups, apart from " +
     "[the tests that are not run](#tests-that-are-not-run).",
     table(["Host", "Groups of faults", "When storage is erased, the data"], hostRows),
-    "Data survives where the test erases one member's storage or a replica's copy. On the other " +
-    "hosts, the test erases the only copy, and checks that no write is acknowledged and lost " +
-    "afterwards.",
+    "Data survives an erasure only where the test erases one member's storage or a replica's " +
+    "copy. On the other hosts, the test erases the only copy, and checks that the store then " +
+    "acknowledges no write that it cannot keep.",
     "## Tests that are not run",
     table(["Fault or workload", "Not run on", "Reason"], omissionRows(hosts)),
   ].join("\n\n");
