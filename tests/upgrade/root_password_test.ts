@@ -6,6 +6,9 @@ import { MemoryDatabase } from "../backend/serverless/memory_database.ts";
 import { cheapHashes } from "../support/cheap_hashes.ts";
 import { cachedRelease, hasHistory, RELEASES } from "./releases.ts";
 
+/** A new store would start at a level that 0.14.0 cannot open. */
+const SHARED_LEVEL = { featureLevel: 6 };
+
 const start = (password: string, version: number) => ({ password, version });
 const startOld = (password: string) => ({ password, isOld: true });
 const setByHand = (password: string) => ({ manual: password });
@@ -69,7 +72,13 @@ async function play(old, steps): Promise<{ accepted: string[]; conflicts: string
     const { password: rootPassword, version: rootPasswordVersion } = step;
     await using store = step.isOld
       ? await old.openStore({ database, rootPassword, onEvent })
-      : await current.openStore({ database, rootPassword, rootPasswordVersion, onEvent });
+      : await current.openStore({
+        ...SHARED_LEVEL,
+        database,
+        rootPassword,
+        rootPasswordVersion,
+        onEvent,
+      });
     if (step.manual) await new current.Users(store.client).setPassword("root", step.manual);
     if (step === "disable") await current.authDisable(store.client);
     if (step === "restore") {
