@@ -137,6 +137,13 @@ export function fallsBehind(kind: string): DatabaseUnavailableError {
   return new DatabaseUnavailableError(kind, new Error(problem), problem);
 }
 
+/** The error for a read of a database that another may have replaced. */
+export function deposedError(kind: string): DatabaseUnavailableError {
+  const problem = "the server is read-only, so it may be a deposed primary with outdated data; " +
+    "only serializable reads are served";
+  return new DatabaseUnavailableError(kind, new Error(problem), problem);
+}
+
 /** Whether a database call failed in a way that leaves the instance usable. */
 export function isDatabaseFailure(
   error: unknown,

@@ -2,10 +2,16 @@ import { assert } from "../../../base/assert.ts";
 import { backoffMs } from "../../../base/backoff.ts";
 import type { Stoppable } from "../../../base/clock.ts";
 import { BYTES_PER_READ_MAX, type LogTail, type Mail } from "../database.ts";
-import { fallsBehind, isDatabaseFailure, isHandleClosed, StoreDataError } from "../errors.ts";
+import {
+  deposedError,
+  fallsBehind,
+  isDatabaseFailure,
+  isHandleClosed,
+  StoreDataError,
+} from "../errors.ts";
 import type { LogContext } from "./context.ts";
 import type { Instant } from "./freshness.ts";
-import { historyChanged } from "./log_state.ts";
+import { HistoryChangedError } from "./log_state.ts";
 import { loadSnapshot, measureSnapshot, type Position } from "../snapshots/snapshots.ts";
 
 /** A second read may overlap the first, so that a request does not wait behind a poll. */
@@ -161,8 +167,14 @@ export class LogReader {
       const started = freshness.now();
       const tail = await database.read(knownIndex + 1);
       const { entries, tip } = tail;
-      if (tip !== null && tip.index < knownIndex) throw historyChanged(knownIndex);
-      if (this.applyTail(tail, started)) return tail;
+      try {
+        if (tip !== null && tip.index < knownIndex) throw new HistoryChangedError(knownIndex);
+        if (this.applyTail(tail, started)) return tail;
+      } catch (error) {
+        // After a switchover, one connection may still lead to the old primary.
+        const isOutdated = tail.mayBeDeposed && error instanceof HistoryChangedError;
+        throw isOutdated ? deposedError(database.kind) : error;
+      }
       // Entries that the state could not apply, or a tip without them, follow a trimmed part of the
       // log.
       const readIndex = tip?.index ?? entries.at(-1)?.index ?? Infinity;
@@ -207,7 +219,7 @@ export class LogReader {
     for (const { id, bytes } of engine.heldSegments()) this.#segments.set(id, bytes);
     const snapshot = await loadSnapshot(database, this.#segments);
     this.#segments.clear();
-    if (snapshot?.clusterId !== state.clusterId) throw historyChanged(knownIndex);
+    if (snapshot?.clusterId !== state.clusterId) throw new HistoryChangedError(knownIndex);
     if (snapshot.index <= knownIndex) {
       throw new StoreDataError(
         `Log entry ${knownIndex + 1} is missing from the database, and no snapshot covers it. ` +

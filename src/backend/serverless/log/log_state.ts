@@ -82,7 +82,7 @@ export class LogState {
   /** Records a tip that the database reported. */
   noteTip(tip: LogTip): void {
     if (tip.index !== this.index) return;
-    if (tip.index > 0 && tip.entryId !== this.#entryId) throw historyChanged(this.index);
+    if (tip.index > 0 && tip.entryId !== this.#entryId) throw new HistoryChangedError(this.index);
     this.#tip = tip;
   }
 
@@ -109,7 +109,7 @@ export class LogState {
   apply({ index, bytes, timeMs }: StoredEntry): void {
     if (index !== this.index + 1) return;
     const entry = decodeStored(index, bytes, timeMs);
-    if (entry.previousId !== this.#entryId) throw historyChanged(this.index);
+    if (entry.previousId !== this.#entryId) throw new HistoryChangedError(this.index);
     if (entry.baseIndex !== undefined) {
       this.#window ??= new ConflictWindow(this.machine, { horizon: this.index, ids: [] });
     }
@@ -161,7 +161,7 @@ export class LogState {
   /** Replaces the state with a snapshot. */
   restore(snapshot: Snapshot): void {
     const isRestored = snapshot.clusterId === this.clusterId && this.#engine.restore(snapshot);
-    if (!isRestored) throw historyChanged(this.index);
+    if (!isRestored) throw new HistoryChangedError(this.index);
     this.#moveTo(snapshot);
   }
 
@@ -189,12 +189,14 @@ export class LogState {
   }
 }
 
-/** The error for a database whose log does not continue what this instance applied. */
-export function historyChanged(index: number): StoreDataError {
-  return new StoreDataError(
-    `The database no longer holds log entry ${index}, which this instance applied: it was erased, ` +
-      "restored or failed over to a lagging replica. Restart the instance to use its current data",
-  );
+/** The database's log does not continue what this instance applied. */
+export class HistoryChangedError extends StoreDataError {
+  constructor(index: number) {
+    super(
+      `The database no longer holds log entry ${index}, which this instance applied: it was erased, ` +
+        "restored or failed over to a lagging replica. Restart the instance to use its current data",
+    );
+  }
 }
 
 function decodeStored(index: number, bytes: Uint8Array, timeMs: number | undefined): Entry {

@@ -11,6 +11,7 @@ import {
 import type { LogTail } from "../database.ts";
 import {
   DatabaseUnavailableError,
+  deposedError,
   isDatabaseFailure,
   RequestRejectedError,
   timedOut,
@@ -46,9 +47,7 @@ export class ReadBarrier implements OnDemandState {
     const { mayBeDeposed } = await this.#catchUp(footprint, REQUEST_TIMEOUT_BASE_MS);
     if (!mayBeDeposed || acceptsDeposed) return;
     this.failedCount++;
-    const problem = "the server is read-only, so it may be a deposed primary with outdated data; " +
-      "only serializable reads are served";
-    throw new DatabaseUnavailableError(this.#context.database.kind, new Error(problem), problem);
+    throw deposedError(this.#context.database.kind);
   }
 
   /** Catches up, and waits for all due leases however long their expiry takes. */
