@@ -124,6 +124,9 @@ Deno.test("postgresDatabase() orders appends", { ignore }, async (t) => {
     assertEquals(all.flatMap(({ events }) => events), []);
   });
 
+  // Beside the store in "App-1", only an explicit schema creates the tables on the search path.
+  await (await open(server.url, { schema: "public" })).close();
+
   await t.step("under serializable transactions", async () => {
     const url = `${server.url}?options=-c%20default_transaction_isolation%3Dserializable`;
     await using stores = new AsyncDisposableStack();

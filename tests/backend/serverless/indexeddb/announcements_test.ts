@@ -132,12 +132,13 @@ async function checkTabs(t, open, url) {
   });
 
   await t.step(`tabs of ${PREVIOUS} and current ones see each other's writes`, async () => {
-    await begin("mixed");
+    // The previous release creates the store, at a level that it can read.
     await inPage(old, follow("mixed"));
+    await begin("mixed");
     for (const [at, tab] of [writer, old, watcher, old, writer].entries()) {
       await put(tab, `${at + 1}`);
     }
-    await assertSees(old, "1", "2", "3", "4", "5");
+    await assertSees(old, "0", "1", "2", "3", "4", "5");
     await assertSees(watcher, "0", "1", "2", "3", "4", "5");
   });
 

@@ -140,10 +140,11 @@ Deno.test("mirror() deletes more from its target than one request may", async ()
   await using target = await openFilled();
   const { revision } = await source.client.put("docs/new", "kept");
   for await (
-    const _ of kvorum.mirror(source.client, target.client, { ...DOCS, progressKey: "p" })
+    const _ of kvorum.mirror(source.client, target.client, { ...DOCS, progressKey: "p", all: true })
   ) break;
   const { kvs } = await target.client.range({ all: true });
-  assertEquals(kvs.map((kv) => `${kv.name}=${kv}`), ["docs/new=kept", `p=${revision}`]);
+  assertEquals(kvs.map(({ name }) => name), ["docs/new", "p", "p.source"]);
+  assertEquals(kvs.slice(0, 2).map(String), ["kept", `${revision}`]);
 });
 
 Deno.test("transact() reads more than one request may, and notices a change of any key", async () => {
