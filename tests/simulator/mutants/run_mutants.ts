@@ -118,7 +118,14 @@ async function main(args: readonly string[]): Promise<number> {
   for (const mutant of mutants) mutate(sourceOf(mutant), mutant);
   const folder = await Deno.makeTempDir({ prefix: "kvorum-mutants-" });
   try {
-    await copyTree(folder, ["tests", "tools", "mod.ts", "deno.lock", "package.json"]);
+    await copyTree(folder, [
+      "tests",
+      "tools",
+      "mod.ts",
+      "deno.lock",
+      "package.json",
+      ".python-version",
+    ]);
     const isPassing = await passWithoutBugs(folder, mutants);
     const caughtCount = await countCaught(folder, mutants);
     say(
