@@ -60,7 +60,10 @@ Deno.test("an idle worker wakes for the soonest of the delayed jobs", () =>
 Deno.test("an idle worker finds a job whose event was compacted", () =>
   withClient(async ({ client, connect, pass }) => {
     const worker = connect();
-    const compacted = interceptOnce(worker, /\.retry\/.*hands\//, async (send) => {
+    // The worker's first read only looks for overdue claims. Its watch follows the second.
+    let readCount = 0;
+    const secondRead = { test: (text) => /\.retry\/.*hands\//.test(text) && ++readCount === 2 };
+    const compacted = interceptOnce(worker, secondRead, async (send) => {
       const emptyQueue = await send();
       await new Queue(client, "q").enqueue("a");
       await client.put("other", "");
