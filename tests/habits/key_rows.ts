@@ -339,7 +339,7 @@ export const KEY_ROWS: Table = {
     ["{ path }", mirrored({ path: "log/" }), { fails: "Unknown option path" }],
     ...[undefined, { prefix: undefined }, { prefix: "" }, { prefix: "log/", destPrefix: "" }].map((
       options,
-    ) => [Deno.inspect(options), mirrored(options), { fails: "{ all: true }" }]),
+    ) => [Deno.inspect(options), mirrored(options), { fails: "to an empty prefix" }]),
     ["{ prefix, destPrefix: '', all }", mirrored({ prefix: "log/", destPrefix: "", ...ERASING }), {
       leaves: "9,at,at.source",
     }],

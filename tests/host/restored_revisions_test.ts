@@ -161,6 +161,16 @@ Deno.test("a restore of one member keeps the backup's feature level", async () =
   assertEquals((await status(restored)).level, 6);
 });
 
+Deno.test("forcing a cluster that was never restored skips revisions too", async () => {
+  const disk = new MemoryDisk();
+  const members = [{ name: "a" }, { name: "b" }];
+  await (await InProcessMember.open({ storage: memoryLogStore(disk), name: "a", members })).close();
+  await forceNewCluster({ storage: memoryLogStore(disk) });
+  await using stack = new AsyncDisposableStack();
+  const { client } = await openMember(stack, disk, { name: "a" });
+  assertGreaterOrEqual((await client.range("k")).revision, BILLION);
+});
+
 Deno.test("forcing a cluster skips revisions once", async () => {
   const members = [{ name: "a" }, { name: "b" }];
   const disk = new MemoryDisk();

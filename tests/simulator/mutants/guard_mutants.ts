@@ -183,7 +183,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
     file: "host/membership/force_new_cluster.ts",
     search: "    skipUsedRevisions(machine, initialMembers.length);\n",
     replace: "",
-    caughtBy: ["host/restored_revisions_test.ts", "forcing a cluster skips revisions once"],
+    caughtBy: ["host/restored_revisions_test.ts", "never restored skips revisions"],
   },
   {
     name: "a watch resumes at a revision that a restore has skipped",
