@@ -27,9 +27,9 @@ export async function storeNeeds(
     case "file":
       return readWrite(location);
     case "sqlite": {
-      const { lockFileOf } = await import("../../backend/serverless/adapters/sqlite/files.ts");
+      const { lockFilesOf } = await import("../../backend/serverless/adapters/sqlite/files.ts");
       const files = ["", "-journal", "-probe", "-reserve"].map((suffix) => location + suffix);
-      return readWrite(lockFileOf(location), ...files);
+      return readWrite(...lockFilesOf(location), ...files);
     }
     case "bucket":
       return await bucketNeeds(environment);

@@ -67,7 +67,7 @@ Deno.test("a process keeps its lock on a SQLite file while it inspects and watch
     for (const inspect of [createPrivateFile, prepareJournal, shareCompanions, truncationOf]) {
       inspect(path);
     }
-    files.prepareLockFile(files.lockFileOf(path), path);
+    for (const file of files.lockFilesOf(path)) files.prepareLockFile(file, path);
     files.lackOfSpace(path, 1);
     const read = `import { DatabaseSync } from "node:sqlite";
       new DatabaseSync(Deno.args[0]).exec("SELECT * FROM t")`;
@@ -92,7 +92,7 @@ Deno.test("a SQLite store names a lack of space, and works once there is space",
   assertEquals((await store.client.get("key"))?.value.length, 20_000);
   await store.client.put("key", "v");
   const names = [...Deno.readDirSync(directory)].map(({ name }) => name);
-  assertEquals(names.sort(), ["store.db", "store.db-journal", "store.db-lock"]);
+  assertEquals(names.sort(), ["store.db", "store.db-flock", "store.db-journal", "store.db-lock"]);
 });
 
 Deno.test("without space, SQLite rejects only the write after an I/O error of unknown effect", async () => {

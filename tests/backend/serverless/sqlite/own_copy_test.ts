@@ -1,6 +1,9 @@
 /** A process that copies its own SQLite file loses SQLite's locks on it, but not the store's. */
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/file_driver.ts";
+import { run } from "../../../../tools/release/npm_package.ts";
+import { RUNTIMES, runtimesIgnored } from "../../../runtimes/runtimes.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
 const MODULES = new URL("../../../../src/backend/serverless/adapters/sqlite/", import.meta.url);
@@ -63,4 +66,26 @@ Deno.test("a paged FileDriver keeps others out after its process has copied the 
     driver.close();
   }
   assertEquals(await writeByOther("paged"), "written\n");
+});
+
+Deno.test("a copy of the whole folder during a transaction lets no other process in", {
+  ignore: runtimesIgnored,
+}, async () => {
+  const program = `${tempDirectory()}/program.mjs`;
+  const source = fileURLToPath(new URL("own_copy_program.ts", import.meta.url));
+  await run(Deno.execPath(), ["bundle", "--quiet", `--output=${program}`, source]);
+  const commands = [[Deno.execPath(), "run", "-A", "--no-lock", program]];
+  for (const [, executable] of RUNTIMES) commands.push([await executable(), program]);
+  const cases = commands.flatMap(([holder, ...args], at) =>
+    ["shared", "paged"].map(async (kind, shift) => {
+      const other = commands[(at + shift + 1) % commands.length];
+      const words = [...args, "hold", `${tempDirectory()}/store.db`, kind, ...other];
+      const { stdout, stderr } = await new Deno.Command(holder, { args: words }).output();
+      return [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes));
+    })
+  );
+  for (const [outcome, warnings] of await Promise.all(cases)) {
+    assertMatch(outcome, /has locked the file|a paged store allows only one/);
+    assertEquals(warnings, "");
+  }
 });

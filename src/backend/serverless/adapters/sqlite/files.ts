@@ -60,7 +60,7 @@ export function sizeOf(path: string): number | null {
 }
 
 /**
- * Prepares the journal and the lock file of a database that a group shares.
+ * Prepares the journal and the lock files of a database that a group shares.
  *
  * Why: SQLite deletes the journal when it recovers from a crash, and creates the next one with the
  * process's primary group, which locks out the file's other users.
@@ -68,7 +68,7 @@ export function sizeOf(path: string): number | null {
 export function shareCompanions(path: string): void {
   try {
     if ((fs.statSync(path).mode & GROUP_PERMISSIONS) === 0) return;
-    prepareLockFile(lockFileOf(path), path);
+    for (const file of lockFilesOf(path)) prepareLockFile(file, path);
     prepareJournal(path);
   } catch (error) {
     // SQLite reports a problem of the file system at its first write. It needs no Deno permission
@@ -98,15 +98,16 @@ export function prepareJournal(path: string): string {
   return journal;
 }
 
-/** The path of a database's second lock. All links to the database lead to the same one. */
-export function lockFileOf(path: string): string {
+/** The files of a database's second lock. All links to the database lead to the same ones. */
+export function lockFilesOf(path: string): [lock: string, flock: string] {
   const isLink = fs.lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink();
-  return `${isLink ? fs.realpathSync(path) : path}-lock`;
+  const target = isLink ? fs.realpathSync(path) : path;
+  return [`${target}-lock`, `${target}-flock`];
 }
 
 /**
- * Creates the lock file if it is missing, and gives it the database's owner, group and mode. Like
- * the database, it is never opened once it exists.
+ * Creates a lock file if it is missing, and gives it the database's owner, group and mode. This
+ * never opens a file that exists.
  */
 export function prepareLockFile(lockPath: string, databasePath: string): void {
   const { uid, gid, mode } = fs.statSync(databasePath);

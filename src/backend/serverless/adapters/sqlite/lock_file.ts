@@ -5,11 +5,16 @@
  * that copies its own database would let another process into a commit. Ref:
  * sqlite.org/howtocorrupt.html §2.2. The database's own locks still exclude other programs, and
  * releases without this file.
+ *
+ * A copy of the whole folder closes this file too, so its holder also takes a flock of the file
+ * `-flock`. That cannot replace the others: not every process can take one, and it lets readers
+ * starve a writer. It needs its own file, because macOS makes the two kinds of lock conflict.
  */
 import type { DatabaseSync } from "node:sqlite";
 import { messageOf } from "../../../../base/error_message.ts";
 import { DatabaseRejectedError } from "../../errors.ts";
-import { inodeOf, lockFileOf, prepareLockFile, sizeOf } from "./files.ts";
+import { inodeOf, lockFilesOf, prepareLockFile, sizeOf } from "./files.ts";
+import { type Flock, openFlock } from "./flock.ts";
 import { isBusy, READER_WAIT_MS, rollBack } from "./locks.ts";
 
 /** Takes the second lock around each use of one database. */
@@ -19,6 +24,7 @@ export class LockFile {
   #open:
     | { readonly connection: DatabaseSync; readonly path: string; readonly inode: bigint }
     | null = null;
+  #flock: Flock | null = null;
   #isHeld = false;
 
   constructor(databasePath: string, Database: typeof DatabaseSync) {
@@ -39,6 +45,9 @@ export class LockFile {
       const connection = this.#connect();
       if (mode === "write") beginExclusive(connection);
       else connection.exec("BEGIN; PRAGMA schema_version");
+      if (this.#flock?.tryLockSync(mode === "write") === false) {
+        throw new Error("database is locked");
+      }
       this.#isHeld = true;
     } catch (cause) {
       if (this.#open !== null) rollBack(this.#open.connection);
@@ -46,8 +55,8 @@ export class LockFile {
       this.close();
       if (mode === "read") return;
       throw new DatabaseRejectedError(
-        `cannot lock ${this.#databasePath}-lock: ${messageOf(cause)}; allow this process to ` +
-          "create and write that file, or delete it if it is corrupt",
+        `cannot lock ${this.#databasePath}-lock or -flock: ${messageOf(cause)}; allow this ` +
+          "process to create and write both files, or delete them if they are corrupt",
         { cause },
       );
     }
@@ -55,12 +64,16 @@ export class LockFile {
 
   /** Releases the lock, if it is held. */
   release(): void {
-    if (this.#isHeld) rollBack(this.#open!.connection);
+    if (!this.#isHeld) return;
+    this.#flock?.unlockSync();
+    rollBack(this.#open!.connection);
     this.#isHeld = false;
   }
 
-  /** Releases the lock and closes its file. */
+  /** Releases the lock and closes its files. */
   close(): void {
+    this.#flock?.close();
+    this.#flock = null;
     this.#open?.connection.close();
     this.#open = null;
     this.#isHeld = false;
@@ -70,8 +83,9 @@ export class LockFile {
     // If the file was deleted, other processes lock a new one.
     if (this.#open !== null && inodeOf(this.#open.path) !== this.#open.inode) this.close();
     if (this.#open !== null) return this.#open.connection;
-    const path = lockFileOf(this.#databasePath);
-    prepareLockFile(path, this.#databasePath);
+    const [path, flockPath] = lockFilesOf(this.#databasePath);
+    for (const file of [path, flockPath]) prepareLockFile(file, this.#databasePath);
+    this.#flock ??= openFlock(flockPath);
     const [inode, connection] = [inodeOf(path), new this.#Database(path)];
     try {
       connection.exec("PRAGMA journal_mode = MEMORY");

@@ -3,7 +3,8 @@
  *
  * Safety: a process that copies its own folder closes the database and its `-lock` file, and so
  * loses SQLite's locks on both, which an owner takes only once. This lock is a flock(2) of the
- * reserve, which no other descriptor releases.
+ * reserve, which no other descriptor releases. It also covers a Node.js without `node:ffi`, which
+ * cannot lock the `-flock` file.
  */
 import process from "node:process";
 import { setTimeout } from "node:timers/promises";

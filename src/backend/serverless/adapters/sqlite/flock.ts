@@ -1,0 +1,99 @@
+/**
+ * flock(2) without waiting, and without a turn of the event loop. Unlike SQLite's locks, it belongs
+ * to one descriptor, so closing another descriptor of the file does not release it.
+ */
+import { accessSync, closeSync, constants, openSync } from "node:fs";
+import process from "node:process";
+
+/** The part of `Deno.FsFile` that locks. */
+export interface Flock {
+  /** Returns false if another descriptor holds a lock that excludes this one. */
+  tryLockSync(isExclusive: boolean): boolean;
+  unlockSync(): void;
+  close(): void;
+}
+
+type FlockCall = (descriptor: number, operation: number) => number;
+
+/** The parts of `node:ffi` and `bun:ffi` that load a C function. */
+interface Ffi {
+  dlopen(
+    library: string | null,
+    signatures: object,
+  ): Record<"functions" | "symbols", { readonly flock: FlockCall }>;
+}
+
+/** The same on Linux and macOS. */
+const LOCK_SH = 1;
+const LOCK_EX = 2;
+const LOCK_NB = 4;
+const LOCK_UN = 8;
+
+let loadedCall: FlockCall | null | undefined;
+
+/**
+ * Opens an existing file for locking.
+ * @returns null on Windows, where SQLite's locks belong to their descriptor, and if the runtime or
+ * the file system cannot take a flock.
+ */
+export function openFlock(path: string): Flock | null {
+  if (process.platform === "win32") return null;
+  // On NFS, an exclusive lock needs write access.
+  const write = succeeds(() => accessSync(path, constants.W_OK));
+  const file = process.versions.deno === undefined
+    ? openWithFfi(path, write)
+    : Deno.openSync(path, { read: true, write });
+  if (file === null) return null;
+  // Deno has `tryLockSync` from 2.7 on.
+  if (file.tryLockSync !== undefined && succeeds(() => file.unlockSync())) return file;
+  file.close();
+  return null;
+}
+
+function succeeds(probe: () => void): boolean {
+  try {
+    probe();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function openWithFfi(path: string, write: boolean): Flock | null {
+  if (loadedCall === undefined) {
+    loadedCall = process.versions.bun === undefined ? loadInNode() : loadInBun();
+  }
+  const flock = loadedCall;
+  if (flock === null) return null;
+  const descriptor = openSync(path, write ? "r+" : "r");
+  return {
+    tryLockSync: (isExclusive) =>
+      flock(descriptor, (isExclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) === 0,
+    unlockSync() {
+      if (flock(descriptor, LOCK_UN) !== 0) throw new Error(`Cannot unlock ${path}`);
+    },
+    close: () => closeSync(descriptor),
+  };
+}
+
+function loadInNode(): FlockCall | null {
+  if (process.permission?.has("ffi") === false) return null;
+  const { emitWarning } = process;
+  // Node.js warns that the module is experimental, but the program itself has not chosen it.
+  process.emitWarning = () => {};
+  try {
+    const ffi = process.getBuiltinModule("node:ffi") as Ffi | undefined;
+    const libc = ffi?.dlopen(null, { flock: { arguments: ["i32", "i32"], return: "i32" } });
+    return libc ? (descriptor, operation) => libc.functions.flock(descriptor, operation) : null;
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+}
+
+function loadInBun(): FlockCall {
+  // musl accepts glibc's name too.
+  const name = process.platform === "darwin" ? "libSystem.B.dylib" : "libc.so.6";
+  const ffi = process.getBuiltinModule("bun:ffi") as Ffi;
+  const libc = ffi.dlopen(name, { flock: { args: ["i32", "i32"], returns: "i32" } });
+  return (descriptor, operation) => libc.symbols.flock(descriptor, operation);
+}
