@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { RESUME_LEVEL } from "../../base/level.ts";
 import { noteRestore } from "../../core/lease/restore_lease.ts";
 import type { Machine } from "../../core/state_machine/machine.ts";
@@ -48,40 +49,45 @@ export function bootstrapSnapshot(
 }
 
 /**
- * Initializes unused storage for an initial member of a new cluster whose state is `machine`. This
- * is how a snapshot file is restored.
- * @throws {StorageError} if the storage cannot be used.
+ * Opens storage for a restore, and leaves it with an empty snapshot and no identity. No member
+ * starts on that. The caller closes the storage.
+ *
+ * @throws {StorageError} unless the storage is unused, or holds an interrupted restore.
  */
-export async function bootstrapFromSnapshot(
+export async function beginRestore(storage: LogStore): Promise<void> {
+  const { identity, snapshot, entries } = await storage.open();
+  const hasLog = entries.length > 0 || (snapshot?.manifest.term ?? 0) > FIRST_SNAPSHOT.term;
+  if (storedIdentity(identity) !== null || hasLog) {
+    throw new StorageError("Cannot restore the backup: the storage holds data. Use empty storage");
+  }
+  // Safety: this also deletes the segments of an earlier attempt, whose IDs the next one may reuse.
+  const position = { ...FIRST_SNAPSHOT, configuration: configurationOf([]) };
+  await storage.saveSnapshot(manifestOf(position, EMPTY_BYTES, []), []);
+}
+
+/**
+ * After {@linkcode beginRestore}, makes the storage that of an initial member of a new cluster,
+ * whose state is `machine`.
+ */
+export async function finishRestore(
   storage: LogStore,
   identity: MemberIdentity,
   machine: Machine,
   onProgress: (doneBytes: number, totalBytes: number) => void = () => {},
 ): Promise<void> {
-  const recovered = await storage.open();
-  try {
-    if (storedIdentity(recovered.identity) !== null || recovered.snapshot !== null) {
-      throw new StorageError(
-        "Cannot restore the backup: the storage holds data. Use empty storage",
-      );
-    }
-    noteRestore(machine.leases);
-    machine.resetMembership(initialMemberRecords(identity.initialMembers));
-    const { manifest, segments } = bootstrapSnapshot(machine, identity.initialMembers);
-    const totalBytes = segments.reduce((sum, { byteLength }) => sum + byteLength, 0);
-    let doneBytes = 0;
-    const counted = segments.values().map((segment) => {
-      onProgress(doneBytes, totalBytes);
-      doneBytes += segment.byteLength;
-      return segment;
-    });
-    await storage.saveSnapshot(manifest, counted);
-    // Safety: the identity is saved last. After a crash, a member with an identity but no snapshot
-    // would bootstrap an empty store.
-    await storage.saveIdentity(encodeIdentity(identity));
-  } finally {
-    await storage.close();
-  }
+  noteRestore(machine.leases);
+  machine.resetMembership(initialMemberRecords(identity.initialMembers));
+  const { manifest, segments } = bootstrapSnapshot(machine, identity.initialMembers);
+  const totalBytes = segments.reduce((sum, { byteLength }) => sum + byteLength, 0);
+  let doneBytes = 0;
+  const counted = segments.values().map((segment) => {
+    onProgress(doneBytes, totalBytes);
+    doneBytes += segment.byteLength;
+    return segment;
+  });
+  await storage.saveSnapshot(manifest, counted);
+  // Safety: the identity is saved last, because it lets a member start.
+  await storage.saveIdentity(encodeIdentity(identity));
 }
 
 /**

@@ -148,7 +148,7 @@ async function identify(
     assert(recovered.entries.length === 0, "Storage has entries but no identity");
     if (recovered.snapshot !== null) {
       throw new StorageError(
-        "The storage holds an interrupted restore: delete it and restore again",
+        "The storage holds an interrupted restore: repeat the restore, or delete the storage",
       );
     }
     const initial = typeof bootstrap === "function"

@@ -9,7 +9,7 @@ import { PutRequest } from "../../../src/proto/kv.ts";
 import { create, encodeToBytes } from "../../../src/proto/codec.ts";
 import { configurationOf } from "../../../src/core/raft/configuration.ts";
 import type { SnapshotManifest } from "../../../src/core/raft/snapshot.ts";
-import { bootstrapFromSnapshot } from "../../../src/backend/member/bootstrap.ts";
+import { beginRestore, finishRestore } from "../../../src/backend/member/bootstrap.ts";
 import type { MemberIdentity } from "../../../src/backend/member/membership/identity.ts";
 import { Member } from "../../../src/backend/member/member.ts";
 import { fakeStorageIdentity } from "../../../src/testing/simulator/fake_storage_identity.ts";
@@ -37,7 +37,7 @@ Deno.test("Member.open() bootstraps every initial member with the same snapshot 
   for (const other of others) assertEquals(other.manifest, one.manifest);
 });
 
-Deno.test("bootstrapFromSnapshot() creates a new cluster with the given state, which checkBootstrap sees once", async () => {
+Deno.test("finishRestore() creates a new cluster with the given state, which checkBootstrap sees once", async () => {
   const requested: ClusterId[] = [];
   const checkBootstrap = ({ clusterId }: MemberIdentity) => {
     requested.push(clusterId);
@@ -55,11 +55,10 @@ Deno.test("bootstrapFromSnapshot() creates a new cluster with the given state, w
   const disk = new MemoryDisk();
   const initialMember = { ...cluster.initialMembers[0], peerUrls: ["test://other"] };
   const identity = { clusterId: 98n, memberId: 1n, storageIdentity: fakeStorageIdentity(1n) };
-  await bootstrapFromSnapshot(
-    memoryLogStore(disk),
-    { ...identity, initialMembers: [initialMember] },
-    machine,
-  );
+  const storage = memoryLogStore(disk);
+  await beginRestore(storage);
+  await finishRestore(storage, { ...identity, initialMembers: [initialMember] }, machine);
+  await storage.close();
   for (let start = 1; start <= 2; start++) {
     const { member } = await cluster.open(1n, disk);
     assertEquals(await cluster.wait(member.ready), true);

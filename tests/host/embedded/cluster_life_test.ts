@@ -69,6 +69,40 @@ test("restoreMember() never leads to an empty or a second store", async (all, a,
   assertStringIncludes(b.failure, "interrupted restore");
 });
 
+for (const step of ["download", "segments", "identity"]) {
+  test(
+    `restoreMember() fails at the ${step}: no member starts until it is repeated`,
+    async (all, a, b, c) => {
+      await form(all, [a]);
+      const backup = await backupOf(all.connect(a));
+      await form(all, [c]);
+      await all.connect(c).put("k", "x");
+      const other = await backupOf(all.connect(c));
+      const fail = () => Promise.reject(new Error("cut off"));
+      async function* download() {
+        yield other.subarray(0, 100);
+        yield step === "download" ? await fail() : other.subarray(100);
+      }
+      const { storage } = b;
+      const save = storage.saveSnapshot.bind(storage);
+      if (step === "identity") storage.saveIdentity = fail;
+      if (step === "segments") {
+        storage.saveSnapshot = (manifest, segments) =>
+          manifest.segments.length > 0 ? fail() : save(manifest, segments);
+      }
+      const restore = (source, storage) => kvorum.restoreMember(source, { storage, name: "b" });
+      await assertRejects(() => restore(download(), storage), Error, "cut off");
+      await b.start();
+      assertStringIncludes(b.failure, "interrupted restore");
+
+      // The first backup's segments have the same IDs, and must not be reused.
+      await restore(backup, b.storage);
+      await b.start();
+      assertEquals(await read(all, b), "v");
+    },
+  );
+}
+
 test("a member of a cluster with peer URLs needs the option peers", async (all, a, b) => {
   await form(all, [a, b]);
   await a.start();

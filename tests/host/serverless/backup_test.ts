@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { createReadStream } from "node:fs";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import {
   hashKv,
@@ -10,6 +11,7 @@ import {
   type StoreLocation,
 } from "../../../src/host/serverless/mod.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
+import { until } from "../../support/until.ts";
 
 const QUOTA_BYTES = 200_000;
 
@@ -85,4 +87,44 @@ Deno.test("no empty store opens after a restore has failed midway, and the resto
   await restoreStore(backup, location());
   await using copy = await openStore(location());
   assertEquals((await copy.client.get("key"))?.text(), "value");
+});
+
+Deno.test("no empty store opens during or after a download that fails", async () => {
+  using kv = await Deno.openKv(":memory:");
+  await using source = await openStore({ kv });
+  await source.client.put("key", "value");
+  const backup = await new Response(snapshot(source.client)).bytes();
+  for (const byteCount of [0, 100]) {
+    const location = { kv, name: `copy${byteCount}` };
+    async function* download() {
+      if (byteCount > 0) yield backup.subarray(0, byteCount);
+      throw new Error("connection reset");
+    }
+    await assertRejects(() => restoreStore(download(), location), Error, "connection reset");
+    await assertRejects(() => openStore(location), StoreDataError, "did not finish");
+    await restoreStore(backup, location);
+    await using copy = await openStore(location);
+    assertEquals((await copy.client.get("key"))?.text(), "value");
+  }
+
+  const location = { kv, name: "slow" };
+  const { readable, writable } = new TransformStream();
+  const restoring = restoreStore(readable, location);
+  await until(async () =>
+    (await Array.fromAsync(kv.list({ prefix: [] }))).some(({ key }) => key.includes("slow"))
+  );
+  await assertRejects(() => openStore(location), StoreDataError, "did not finish");
+  await ReadableStream.from([backup]).pipeTo(writable);
+  await restoring;
+  await using copy = await openStore(location);
+  assertEquals((await copy.client.get("key"))?.text(), "value");
+});
+
+Deno.test("restoreStore() changes nothing if its argument is no backup, or the store exists", async () => {
+  using kv = await Deno.openKv(":memory:");
+  await assertRejects(() => restoreStore("backup.snapshot" as never, { kv }), TypeError);
+  await (await openStore({ kv })).close();
+  const missing = createReadStream(`${tempDirectory()}/missing`);
+  await assertRejects(() => restoreStore(missing, { kv }), StoreDataError, "the store exists");
+  await (await openStore({ kv })).close();
 });

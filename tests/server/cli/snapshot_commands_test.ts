@@ -4,6 +4,8 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
+import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
+import { openStore } from "../../../src/host/serverless/mod.ts";
 import { Machine } from "../../../src/core/state_machine/machine.ts";
 import { encodeSnapshotFile } from "../../../src/core/state_machine/snapshot_file.ts";
 import { decodeIdentity } from "../../../src/backend/member/membership/identity.ts";
@@ -168,6 +170,22 @@ Deno.test("An interrupted kvorum snapshot restore blocks startup, and can be rep
   await new CliRunner("").succeeds(restore);
   assertEquals([...Deno.readDirSync(`${dir}/data`)].map(({ name }) => name), ["log"]);
   assertEquals((await restoredMachine(`${dir}/data`)).store.keyCount, 2);
+});
+
+Deno.test("nothing starts empty after kvorum snapshot restore has read half a backup", async () => {
+  const dir = tempDirectory();
+  await writeSnapshot(`${dir}/copy`);
+  Deno.writeFileSync(`${dir}/half`, Deno.readFileSync(`${dir}/copy`).subarray(0, 300));
+  const cli = new CliRunner("");
+  const openStored = () => openStore({ database: sqliteDatabase(`${dir}/app.db`) });
+  const targets = [`--data-dir ${dir}/data`, `--backend sqlite:${dir}/app.db`];
+  for (const target of targets) await cli.fails(`snapshot restore ${dir}/half ${target}`);
+  await assertRejects(() => openStorage("auto", `${dir}/data`), Error, "was interrupted");
+  await assertRejects(openStored, Error, "did not finish");
+  for (const target of targets) await cli.succeeds(`snapshot restore ${dir}/copy ${target}`);
+  assertEquals((await restoredMachine(`${dir}/data`)).store.keyCount, 2);
+  await using store = await openStored();
+  assertEquals((await Array.fromAsync(store.client.entries({ all: true }))).length, 2);
 });
 
 Deno.test("kvorum snapshot restore shows progress on a terminal", async () => {

@@ -153,7 +153,7 @@ Deno.test("kvorum snapshot restore never falls back to another backup of a desti
   fs.writeFileSync(foreign, "");
   const { code, stderr } = await cli.run(restore.split(" "));
   assertEquals([code, stderr.match(/\S+\.snapshot/g)], [1, [foreign, corrupted]]);
-  assert(!fs.existsSync(`${dir}/data`));
+  assertEquals(fs.readdirSync(`${dir}/data`), ["restoring"]);
 });
 
 Deno.test("decryptionWith() refuses an endless header after its first MiB", async () => {

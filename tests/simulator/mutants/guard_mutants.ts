@@ -139,7 +139,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
   {
     name: "a restore frees a lock whose holder still runs",
     file: "backend/member/bootstrap.ts",
-    search: "    noteRestore(machine.leases);\n",
+    search: "  noteRestore(machine.leases);\n",
     replace: "",
     caughtBy: ["host/embedded/restore_simulation_test.ts", "a lock has one holder"],
   },

@@ -435,8 +435,8 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a restore into an existing store reports success",
     file: "host/serverless/backup.ts",
-    search: "const revision = pointer === null ?",
-    replace: "if (pointer !== null) return 0;\n    const revision = pointer === null ?",
+    search: "const result = pointer === null ?",
+    replace: "if (pointer !== null) return 0;\n    const result = pointer === null ?",
     caughtBy: [
       "host/serverless/guarantees_test.ts",
       "restoreStore() keeps the time left on leases, and refuses an existing store",

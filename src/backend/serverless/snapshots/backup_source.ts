@@ -23,6 +23,25 @@ export function chunksOf(source: BackupSource): AsyncGenerator<Uint8Array, void>
 }
 
 /**
+ * Reads a backup while `begin` marks its target, so that a download that fails or is interrupted is
+ * not followed by an empty store. The two overlap, because a Node.js stream that fails without a
+ * reader ends the program.
+ *
+ * @throws {TypeError} before either starts, if `source` is no {@linkcode BackupSource}
+ */
+export async function readWhileMarking<T>(
+  source: BackupSource,
+  begin: () => Promise<void>,
+  read: (source: BackupSource) => Promise<T>,
+): Promise<T> {
+  chunksOf(source);
+  const [begun, result] = [begin(), read(source)];
+  await Promise.allSettled([begun, result]);
+  await begun;
+  return await result;
+}
+
+/**
  * Passes the chunks of a snapshot file on, and then checks the digest at its end.
  * @throws {StoreDataError} if the file is truncated or corrupt
  */

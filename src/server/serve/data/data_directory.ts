@@ -70,7 +70,8 @@ export async function openStorage(
 ): Promise<LogStore> {
   if (requested !== "memory" && (await namesIn(dataDir)).includes(RESTORE_MARKER)) {
     throw new CommandError(
-      `A restore into ${dataDir} is running or was interrupted: run kvorum snapshot restore again`,
+      `A restore into ${dataDir} is running or was interrupted: run kvorum snapshot restore ` +
+        "again, or empty the directory to start without the backup",
     );
   }
   return await createStorage(requested, dataDir, onNote);

@@ -31,30 +31,24 @@ export async function checkRestoreTarget(dataDir: string): Promise<void> {
 }
 
 /**
- * Runs `fill` while a marker file keeps members from starting on the directory. If it fails, the
- * partial data is removed; if the process dies, the marker stays and the next restore removes it.
+ * Runs `fill` while a marker file keeps members from starting on the directory. The marker stays
+ * until a restore succeeds. Partial data is removed after a failure, or else by the next restore.
  */
-export async function restoreInto(dataDir: string, fill: () => Promise<void>): Promise<void> {
+export async function restoreInto<T>(dataDir: string, fill: () => Promise<T>): Promise<T> {
   await makeDirectories(dataDir);
   await checkRestoreTarget(dataDir);
-  const marker = `${dataDir}/${RESTORE_MARKER}`;
-  const lock = new LockFile(marker);
+  const lock = new LockFile(`${dataDir}/${RESTORE_MARKER}`);
   await lock.lock(dataDir);
-  const unmark = async () => {
-    await lock.remove();
-    await syncDirectory(dataDir);
-  };
   try {
     await syncDirectory(dataDir);
     if (!lock.wasMissing) await removeStorage(dataDir);
-    try {
-      await fill();
-    } catch (error) {
+    const result = await fill().catch(async (error) => {
       await removeStorage(dataDir);
-      await unmark();
       throw error;
-    }
-    await unmark();
+    });
+    await lock.remove();
+    await syncDirectory(dataDir);
+    return result;
   } finally {
     lock.unlock();
   }
