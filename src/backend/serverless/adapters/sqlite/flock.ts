@@ -2,7 +2,7 @@
  * flock(2) without waiting, and without a turn of the event loop. Unlike SQLite's locks, it belongs
  * to one descriptor, so closing another descriptor of the file does not release it.
  */
-import { accessSync, closeSync, constants, openSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
 import process from "node:process";
 
 /** The part of `Deno.FsFile` that locks. */
@@ -39,7 +39,7 @@ let loadedCall: FlockCall | null | undefined;
 export function openFlock(path: string): Flock | null {
   if (process.platform === "win32") return null;
   // On NFS, an exclusive lock needs write access.
-  const write = succeeds(() => accessSync(path, constants.W_OK));
+  const write = succeeds(() => closeSync(openSync(path, "r+")));
   const file = process.versions.deno === undefined
     ? openWithFfi(path, write)
     : Deno.openSync(path, { read: true, write });
