@@ -27,9 +27,10 @@ export async function storeNeeds(
     case "file":
       return readWrite(location);
     case "sqlite": {
-      const { lockFilesOf } = await import("../../backend/serverless/adapters/sqlite/files.ts");
-      const files = ["", "-journal", "-probe", "-reserve"].map((suffix) => location + suffix);
-      return readWrite(...lockFilesOf(location), ...files);
+      const { targetOf } = await import("../../backend/serverless/adapters/sqlite/files.ts");
+      const suffixes = ["", "-journal", "-lock", "-flock", "-probe", "-reserve"];
+      const paths = [...new Set([location, targetOf(location)])];
+      return readWrite(...paths.flatMap((path) => suffixes.map((suffix) => path + suffix)));
     }
     case "bucket":
       return await bucketNeeds(environment);

@@ -84,6 +84,16 @@ Deno.test("kvorum serve --backend sqlite:PATH shares the file with a program", a
   assertEquals(Deno.statSync(path).mode! & 0o777, 0o600);
 });
 
+Deno.test("kvorum serve --backend sqlite:LINK opens the link's target", async () => {
+  const [path, link] = [newPath(), newPath()];
+  await using store = await open(path);
+  await Deno.symlink(path, link);
+  await using server = await serveBackend(["--backend", `sqlite:${link}`]);
+  await using remote = connect(server.clientUrl);
+  await remote.put("k", "v");
+  assertEquals((await store.client.get("k"))?.text(), "v");
+});
+
 Deno.test("a corrupt SQLite file is reported, and never read as an older store", async () => {
   const path = newPath();
   {

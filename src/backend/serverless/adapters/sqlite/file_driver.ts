@@ -27,6 +27,7 @@ import {
   prepareJournal,
   shareCompanions,
   sizeOf,
+  targetOf,
   truncationOf,
 } from "./files.ts";
 import { LockFile } from "./lock_file.ts";
@@ -360,9 +361,10 @@ export class FileDriver implements SoleSqlDriver {
   }
 
   #connect(): void {
+    // Without all permissions, Deno's SQLite follows no link.
     this.#connection ??= this.#isSalvaging
-      ? new this.#Database(this.path, SALVAGE_OPTIONS)
-      : new this.#Database(this.path);
+      ? new this.#Database(targetOf(this.path), SALVAGE_OPTIONS)
+      : new this.#Database(targetOf(this.path));
     if (this.#isConfigured) return;
     if (this.#isSalvaging) this.#connection.exec(SALVAGE_PRAGMAS);
     else {

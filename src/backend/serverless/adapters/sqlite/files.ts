@@ -98,10 +98,15 @@ export function prepareJournal(path: string): string {
   return journal;
 }
 
+/** The file to which `path` leads, if it is a symbolic link, or else `path`. */
+export function targetOf(path: string): string {
+  const isLink = fs.lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink();
+  return isLink ? fs.realpathSync(path) : path;
+}
+
 /** The files of a database's second lock. All links to the database lead to the same ones. */
 export function lockFilesOf(path: string): [lock: string, flock: string] {
-  const isLink = fs.lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink();
-  const target = isLink ? fs.realpathSync(path) : path;
+  const target = targetOf(path);
   return [`${target}-lock`, `${target}-flock`];
 }
 
