@@ -94,13 +94,17 @@ Deno.test("no empty store opens during or after a download that fails", async ()
   await using source = await openStore({ kv });
   await source.client.put("key", "value");
   const backup = await new Response(snapshot(source.client)).bytes();
+  async function* download(byteCount) {
+    if (byteCount > 0) yield backup.subarray(0, byteCount);
+    throw new Error("connection reset");
+  }
   for (const byteCount of [0, 100]) {
     const location = { kv, name: `copy${byteCount}` };
-    async function* download() {
-      if (byteCount > 0) yield backup.subarray(0, byteCount);
-      throw new Error("connection reset");
-    }
-    await assertRejects(() => restoreStore(download(), location), Error, "connection reset");
+    await assertRejects(
+      () => restoreStore(download(byteCount), location),
+      Error,
+      "connection reset",
+    );
     await assertRejects(() => openStore(location), StoreDataError, "did not finish");
     await restoreStore(backup, location);
     await using copy = await openStore(location);

@@ -1,7 +1,7 @@
 /**
  * `own_copy_program.ts hold PATH shared|paged COMMAND…` copies its folder in a write transaction,
- * as a parallel copy would, and runs the command before it commits. `own_copy_program.ts write PATH`
- * tries to write. Both print how that write has ended.
+ * as a parallel copy would, and runs the command before it commits.
+ * `own_copy_program.ts write PATH` tries to write. Both print how that write has ended.
  */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
