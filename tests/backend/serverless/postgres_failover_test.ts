@@ -84,6 +84,40 @@ for (const [kind, level] of [["conditional", 5], ["ordered", 6]] as const) {
   );
 }
 
+Deno.test(
+  "a watch gets no write that only a restarted, deposed primary has",
+  { ignore },
+  async () => {
+    await using primary = await PostgresServer.create("fsync=off");
+    await using standby = await primary.createSynchronousStandby();
+    await using address = await MovingAddress.open(primary.port);
+    await using store = await open(address.url);
+    await store.client.put("k", "old");
+    await using watch = store.client.watch("k");
+    await watch.opened();
+    {
+      await using writer = await open(primary.url);
+      await standby.sql("SELECT pg_promote()");
+      const lost = assertRejects(() => writer.client.put("k", "lost", { deadlineMs: 3_000 }));
+      const waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+      await until(async () => await primary.sql(waiting) !== "0");
+      await primary.configure("default_transaction_read_only", "on");
+      await primary.crash();
+      await lost;
+    }
+    await primary.start("fsync=off");
+    await using early = await open(standby.url);
+    await early.client.put("k", "new");
+    await until(async () => {
+      const error = await assertRejects(() => store.client.get("k", { deadlineMs: 2_000 }));
+      return `${error}`.includes("may be a deposed primary");
+    });
+    address.target = standby.port;
+    assertEquals((await store.client.get("k", LONG))?.text(), "new");
+    assertEquals((await watch[Symbol.asyncIterator]().next()).value?.events[0].kv.text(), "new");
+  },
+);
+
 Deno.test("postgresDatabase() on a network that falls silent", { ignore }, async (t) => {
   await using server = await PostgresServer.create("fsync=off");
   await using address = await MovingAddress.open(server.port);
