@@ -8,6 +8,13 @@ import { tempDirectory } from "../../../support/temp_directory.ts";
 
 const MODULES = new URL("../../../../src/backend/serverless/adapters/sqlite/", import.meta.url);
 
+async function bundled(name: string): Promise<string> {
+  const program = `${tempDirectory()}/program.mjs`;
+  const source = fileURLToPath(new URL(name, import.meta.url));
+  await run(Deno.execPath(), ["bundle", "--quiet", `--output=${program}`, source]);
+  return program;
+}
+
 /** Whether another process gets both locks for a write. */
 function isWritableByOther(path: string): boolean {
   const script = `import { LockFile } from "${MODULES}lock_file.ts";
@@ -71,9 +78,7 @@ Deno.test("a paged FileDriver keeps others out after its process has copied the 
 Deno.test("a copy of the whole folder during a transaction lets no other process in", {
   ignore: runtimesIgnored,
 }, async () => {
-  const program = `${tempDirectory()}/program.mjs`;
-  const source = fileURLToPath(new URL("own_copy_program.ts", import.meta.url));
-  await run(Deno.execPath(), ["bundle", "--quiet", `--output=${program}`, source]);
+  const program = await bundled("own_copy_program.ts");
   const commands = [[Deno.execPath(), "run", "-A", "--no-lock", program]];
   for (const [, executable] of RUNTIMES) commands.push([await executable(), program]);
   const cases = commands.flatMap(([holder, ...args], at) =>
@@ -87,5 +92,15 @@ Deno.test("a copy of the whole folder during a transaction lets no other process
   for (const [outcome, warnings] of await Promise.all(cases)) {
     assertMatch(outcome, /has locked the file|a paged store allows only one/);
     assertEquals(warnings, "");
+  }
+});
+
+Deno.test("a terminated worker leaves no lock behind", { ignore: runtimesIgnored }, async () => {
+  const program = await bundled("worker_program.ts");
+  for (const [, executable] of RUNTIMES) {
+    for (const kind of ["shared", "paged"]) {
+      const args = [program, `${tempDirectory()}/store.db`, kind];
+      assertEquals(await run(await executable(), args), "written");
+    }
   }
 });

@@ -32,12 +32,20 @@ const LOCK_UN = 8;
 let loadedCall: FlockCall | null | undefined;
 
 /**
+ * Whether a store takes flocks in this thread. On Windows, SQLite's locks belong to their own
+ * descriptor. Bun never closes the descriptors of a terminated worker, whose flock would stay.
+ */
+export function usesFlocks(): boolean {
+  const { Bun } = globalThis as { Bun?: { isMainThread: boolean } };
+  return process.platform !== "win32" && Bun?.isMainThread !== false;
+}
+
+/**
  * Opens an existing file for locking.
- * @returns null on Windows, where SQLite's locks belong to their descriptor, and if the runtime or
- * the file system cannot take a flock.
+ * @returns null if this thread or the file system takes no flock.
  */
 export function openFlock(path: string): Flock | null {
-  if (process.platform === "win32") return null;
+  if (!usesFlocks()) return null;
   // On NFS, an exclusive lock needs write access.
   const write = succeeds(() => closeSync(openSync(path, "r+")));
   const file = process.versions.deno === undefined

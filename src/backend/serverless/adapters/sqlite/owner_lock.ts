@@ -6,11 +6,11 @@
  * reserve, which no other descriptor releases. It also covers a Node.js without `node:ffi`, which
  * cannot lock the `-flock` file.
  */
-import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import { StorageError } from "../../../../storage/errors.ts";
 import { codeOf } from "../../../../storage/file/file_error.ts";
 import { type HeldLock, type LockMode, tryLock } from "../../../../storage/file/held_lock.ts";
+import { usesFlocks } from "./flock.ts";
 import { LOCK_WAIT_MS_MAX } from "./locks.ts";
 import { hasReserve, inUseError, reserveOf } from "./sole_owner.ts";
 
@@ -34,8 +34,7 @@ export function lockAsOwner(path: string): Promise<HeldLock> {
 }
 
 async function lockReserve(path: string, mode: LockMode): Promise<HeldLock> {
-  // There, SQLite's locks belong to their own descriptor.
-  if (process.platform === "win32") return NO_LOCK;
+  if (!usesFlocks()) return NO_LOCK;
   const deadlineAtMs = performance.now() + LOCK_WAIT_MS_MAX;
   try {
     for (;;) {
