@@ -30,9 +30,8 @@ await Deno.mkdir(`cluster-data/${name}`, { recursive: true });
 
 let clusterId = Deno.env.get("CLUSTER_ID") || undefined;
 if (restore !== undefined) {
-  const backup = await Deno.readFile(restore);
   const storage = await openDenoKvLogStore(path);
-  await restoreMember(backup, {
+  await restoreMember(Deno.readFile(restore), {
     ...self,
     storage,
     onClusterId: (id) => clusterId = id,

@@ -144,5 +144,6 @@ Deno.test("kvorum snapshot reports corrupted files and invalid arguments", async
     assertEquals(code, 1);
     assertStringIncludes(output, expected);
   }
-  assertEquals([...Deno.readDirSync(dir)].map(({ name }) => name), ["copy.snap"]);
+  const namesIn = (path) => [...Deno.readDirSync(path)].map(({ name }) => name).sort();
+  assertEquals([namesIn(dir), namesIn(`${dir}/data`)], [["copy.snap", "data"], ["restoring"]]);
 });

@@ -106,7 +106,7 @@ Deno.test("no empty store opens during or after a download that fails", async ()
       "connection reset",
     );
     await assertRejects(() => openStore(location), StoreDataError, "did not finish");
-    await restoreStore(backup, location);
+    await restoreStore(Promise.resolve(backup), location);
     await using copy = await openStore(location);
     assertEquals((await copy.client.get("key"))?.text(), "value");
   }
@@ -130,5 +130,23 @@ Deno.test("restoreStore() changes nothing if its argument is no backup, or the s
   await (await openStore({ kv })).close();
   const missing = createReadStream(`${tempDirectory()}/missing`);
   await assertRejects(() => restoreStore(missing, { kv }), StoreDataError, "the store exists");
+  await assertRejects(() => restoreStore(new ReadableStream(), { kv }), StoreDataError, "exists");
   await (await openStore({ kv })).close();
+});
+
+Deno.test("restoreStore() marks its store if the backup cannot be listed or opened", async () => {
+  const directory = tempDirectory();
+  const sources = [
+    [() => Promise.reject(new Error("expired token")), "expired token"],
+    [() => createReadStream(`${directory}/missing`), "ENOENT"],
+  ];
+  for (const paged of [false, true]) {
+    for (const [at, [source, cause]] of sources.entries()) {
+      const location = () => ({
+        database: sqliteDatabase(`${directory}/${paged}${at}`, { paged }),
+      });
+      await assertRejects(() => restoreStore(source(), location()), Error, cause);
+      await assertRejects(() => openStore(location()), StoreDataError, "did not finish");
+    }
+  }
 });

@@ -172,16 +172,18 @@ Deno.test("An interrupted kvorum snapshot restore blocks startup, and can be rep
   assertEquals((await restoredMachine(`${dir}/data`)).store.keyCount, 2);
 });
 
-Deno.test("nothing starts empty after kvorum snapshot restore has read half a backup", async () => {
+Deno.test("nothing starts empty after kvorum snapshot restore has found no backup, or half of one", async () => {
   const dir = tempDirectory();
   await writeSnapshot(`${dir}/copy`);
   Deno.writeFileSync(`${dir}/half`, Deno.readFileSync(`${dir}/copy`).subarray(0, 300));
   const cli = new CliRunner("");
   const openStored = () => openStore({ database: sqliteDatabase(`${dir}/app.db`) });
   const targets = [`--data-dir ${dir}/data`, `--backend sqlite:${dir}/app.db`];
-  for (const target of targets) await cli.fails(`snapshot restore ${dir}/half ${target}`);
-  await assertRejects(() => openStorage("auto", `${dir}/data`), Error, "was interrupted");
-  await assertRejects(openStored, Error, "did not finish");
+  for (const file of ["missing", "half"]) {
+    for (const target of targets) await cli.fails(`snapshot restore ${dir}/${file} ${target}`);
+    await assertRejects(() => openStorage("auto", `${dir}/data`), Error, "was interrupted");
+    await assertRejects(openStored, Error, "did not finish");
+  }
   for (const target of targets) await cli.succeeds(`snapshot restore ${dir}/copy ${target}`);
   assertEquals((await restoredMachine(`${dir}/data`)).store.keyCount, 2);
   await using store = await openStored();

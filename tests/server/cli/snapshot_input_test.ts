@@ -54,7 +54,7 @@ Deno.test("kvorum snapshot restores an encrypted backup only with its identity",
       await cli.fails(`${restore} --data-dir ${dir}/cut`),
       `Cannot read the snapshot ${path}: the encrypted file is truncated or corrupted`,
     );
-    assert(!fs.existsSync(`${dir}/cut`));
+    assertEquals(fs.readdirSync(`${dir}/cut`), ["restoring"]);
   }
 });
 

@@ -23,22 +23,45 @@ export function chunksOf(source: BackupSource): AsyncGenerator<Uint8Array, void>
 }
 
 /**
- * Reads a backup while `begin` marks its target, so that a download that fails or is interrupted is
- * not followed by an empty store. The two overlap, because a Node.js stream that fails without a
- * reader ends the program.
+ * Runs `mark`, which keeps a restore's target from opening empty, and only then returns the backup
+ * or its failure. Reading starts at once, because a promise or a Node.js stream that fails without
+ * a reader ends the program.
  *
- * @throws {TypeError} before either starts, if `source` is no {@linkcode BackupSource}
+ * @throws {TypeError} before `mark` runs, if `pending` is neither a backup nor a promise
  */
-export async function readWhileMarking<T>(
-  source: BackupSource,
-  begin: () => Promise<void>,
-  read: (source: BackupSource) => Promise<T>,
-): Promise<T> {
-  chunksOf(source);
-  const [begun, result] = [begin(), read(source)];
-  await Promise.allSettled([begun, result]);
-  await begun;
-  return await result;
+export async function afterMarking<T>(
+  pending: BackupSource | Promise<BackupSource>,
+  mark: () => Promise<T>,
+): Promise<{ readonly backup: BackupSource; readonly marked: T }> {
+  if (pending instanceof Uint8Array) return { backup: pending, marked: await mark() };
+  const chunks = pending instanceof Promise ? chunksOnceResolved(pending) : chunksOf(pending);
+  const first = chunks.next();
+  const started = Promise.allSettled([first]);
+  const marked = await mark().catch((error) => {
+    // A stalled download must not delay this error.
+    started.then(() => Promise.allSettled([chunks.return()]));
+    throw error;
+  });
+  return { backup: resumed(first, chunks), marked };
+}
+
+async function* chunksOnceResolved(
+  pending: Promise<BackupSource>,
+): AsyncGenerator<Uint8Array, void> {
+  yield* chunksOf(await pending);
+}
+
+async function* resumed(
+  first: Promise<IteratorResult<Uint8Array, void>>,
+  rest: AsyncGenerator<Uint8Array, void>,
+): AsyncGenerator<Uint8Array, void> {
+  try {
+    const { done, value } = await first;
+    if (done !== true) yield value;
+    yield* rest;
+  } finally {
+    await rest.return();
+  }
 }
 
 /**

@@ -350,7 +350,7 @@ Deno.test("a paged store holds a value that exceeds a row", async () => {
   txn.end();
   const path = newPath();
   const database = paged(path);
-  await restoreMachine(() => Promise.resolve(machine), { database });
+  await restoreMachine(machine, { database });
   await database.close();
   {
     await using store = await open(path);
