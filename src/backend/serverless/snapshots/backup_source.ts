@@ -36,10 +36,12 @@ export async function afterMarking<T>(
   if (pending instanceof Uint8Array) return { backup: pending, marked: await mark() };
   const chunks = pending instanceof Promise ? chunksOnceResolved(pending) : chunksOf(pending);
   const first = chunks.next();
-  const started = Promise.allSettled([first]);
+  // deno-lint-ignore kvorum/no-silent-catch -- the backup's reader gets this error
+  first.catch(() => {});
   const marked = await mark().catch((error) => {
     // A stalled download must not delay this error.
-    started.then(() => Promise.allSettled([chunks.return()]));
+    // deno-lint-ignore kvorum/no-silent-catch -- the backup is no longer needed
+    chunks.return().catch(() => {});
     throw error;
   });
   return { backup: resumed(first, chunks), marked };
