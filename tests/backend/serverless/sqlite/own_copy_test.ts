@@ -3,7 +3,7 @@ import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/file_driver.ts";
 import { run } from "../../../../tools/release/npm_package.ts";
-import { RUNTIMES, runtimesIgnored } from "../../../runtimes/runtimes.ts";
+import { bun, RUNTIMES, runtimesIgnored } from "../../../runtimes/runtimes.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
 const MODULES = new URL("../../../../src/backend/serverless/adapters/sqlite/", import.meta.url);
@@ -81,6 +81,9 @@ Deno.test("a copy of the whole folder during a transaction lets no other process
   const program = await bundled("own_copy_program.ts");
   const commands = [[Deno.execPath(), "run", "-A", "--no-lock", program]];
   for (const [, executable] of RUNTIMES) commands.push([await executable(), program]);
+  const inWorker = program.replace("program.mjs", "worker.mjs");
+  Deno.copyFileSync(program, inWorker);
+  commands.push([await bun(), inWorker]);
   const cases = commands.flatMap(([holder, ...args], at) =>
     ["shared", "paged"].map(async (kind, shift) => {
       const other = commands[(at + shift + 1) % commands.length];

@@ -23,6 +23,11 @@ interface Ffi {
   ): Record<"functions" | "symbols", { readonly flock: FlockCall }>;
 }
 
+interface BunGlobal {
+  readonly isMainThread: boolean;
+  file(descriptor: number): { writer(): { end(): unknown } };
+}
+
 /** The same on Linux and macOS. */
 const LOCK_SH = 1;
 const LOCK_EX = 2;
@@ -31,21 +36,18 @@ const LOCK_UN = 8;
 
 let loadedCall: FlockCall | null | undefined;
 
-/**
- * Whether a store takes flocks in this thread. On Windows, SQLite's locks belong to their own
- * descriptor. Bun never closes the descriptors of a terminated worker, whose flock would stay.
- */
-export function usesFlocks(): boolean {
-  const { Bun } = globalThis as { Bun?: { isMainThread: boolean } };
-  return process.platform !== "win32" && Bun?.isMainThread !== false;
+/** Whether this thread is a worker of Bun, which never closes a terminated worker's descriptors. */
+export function isBunWorker(): boolean {
+  return bunGlobal()?.isMainThread === false;
 }
 
 /**
  * Opens an existing file for locking.
- * @returns null if this thread or the file system takes no flock.
+ * @returns null on Windows, where SQLite's locks belong to their own descriptor, and if the runtime
+ * or the file system cannot take a flock.
  */
 export function openFlock(path: string): Flock | null {
-  if (!usesFlocks()) return null;
+  if (process.platform === "win32") return null;
   // On NFS, an exclusive lock needs write access.
   const write = succeeds(() => closeSync(openSync(path, "r+")));
   const file = process.versions.deno === undefined
@@ -53,9 +55,41 @@ export function openFlock(path: string): Flock | null {
     : Deno.openSync(path, { read: true, write });
   if (file === null) return null;
   // Deno has `tryLockSync` from 2.7 on.
-  if (file.tryLockSync !== undefined && succeeds(() => file.unlockSync())) return file;
+  const isSupported = file.tryLockSync !== undefined && succeeds(() => file.unlockSync());
+  if (isSupported && !isBunWorker()) return file;
   file.close();
-  return null;
+  return isSupported ? heldByWriter(path, write) : null;
+}
+
+/**
+ * A lock that ends with its worker. Bun's writer duplicates a descriptor, and closes the duplicate
+ * on termination, or a moment after `end`.
+ */
+function heldByWriter(path: string, write: boolean): Flock {
+  let writer: { end(): unknown } | null = null;
+  function release(): void {
+    writer?.end();
+    writer = null;
+  }
+  function tryLockSync(isExclusive: boolean): boolean {
+    const descriptor = openSync(path, write ? "r+" : "r");
+    try {
+      writer = bunGlobal()!.file(descriptor).writer();
+      if (!tryFlock(descriptor, isExclusive)) release();
+    } finally {
+      closeSync(descriptor);
+    }
+    return writer !== null;
+  }
+  return { tryLockSync, unlockSync: release, close: release };
+}
+
+function bunGlobal(): BunGlobal | undefined {
+  return (globalThis as { Bun?: BunGlobal }).Bun;
+}
+
+function tryFlock(descriptor: number, isExclusive: boolean): boolean {
+  return loadedCall!(descriptor, (isExclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) === 0;
 }
 
 function succeeds(probe: () => void): boolean {
@@ -75,8 +109,7 @@ function openWithFfi(path: string, write: boolean): Flock | null {
   if (flock === null) return null;
   const descriptor = openSync(path, write ? "r+" : "r");
   return {
-    tryLockSync: (isExclusive) =>
-      flock(descriptor, (isExclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) === 0,
+    tryLockSync: (isExclusive) => tryFlock(descriptor, isExclusive),
     unlockSync() {
       if (flock(descriptor, LOCK_UN) !== 0) throw new Error(`Cannot unlock ${path}`);
     },

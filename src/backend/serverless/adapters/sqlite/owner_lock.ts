@@ -6,11 +6,12 @@
  * reserve, which no other descriptor releases. It also covers a Node.js without `node:ffi`, which
  * cannot lock the `-flock` file.
  */
+import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import { StorageError } from "../../../../storage/errors.ts";
 import { codeOf } from "../../../../storage/file/file_error.ts";
 import { type HeldLock, type LockMode, tryLock } from "../../../../storage/file/held_lock.ts";
-import { usesFlocks } from "./flock.ts";
+import { isBunWorker } from "./flock.ts";
 import { LOCK_WAIT_MS_MAX } from "./locks.ts";
 import { hasReserve, inUseError, reserveOf } from "./sole_owner.ts";
 
@@ -30,11 +31,13 @@ export async function requireNoOwner(path: string): Promise<void> {
  * @throws {DatabaseRejectedError} if another process keeps it
  */
 export function lockAsOwner(path: string): Promise<HeldLock> {
-  return lockReserve(path, "exclusive");
+  // This lock would outlast a terminated worker, which therefore relies on the `-flock` file.
+  return isBunWorker() ? Promise.resolve(NO_LOCK) : lockReserve(path, "exclusive");
 }
 
 async function lockReserve(path: string, mode: LockMode): Promise<HeldLock> {
-  if (!usesFlocks()) return NO_LOCK;
+  // There, SQLite's locks belong to their own descriptor.
+  if (process.platform === "win32") return NO_LOCK;
   const deadlineAtMs = performance.now() + LOCK_WAIT_MS_MAX;
   try {
     for (;;) {
