@@ -1,6 +1,6 @@
 /** Finds a fallback or a rounded number that an update moves without its stored value. */
 import { losesDigits } from "../../../client/exact_json.ts";
-import { hidesData, type Origin } from "./origins.ts";
+import { hidesData, leavesOf, type Origin } from "./origins.ts";
 import { describe, differences, fingerprint, isSame, partAt, type Path } from "./parts.ts";
 import { type NewTag, showingStored, type Traced, tryRun, type Update } from "./tags.ts";
 
@@ -90,8 +90,4 @@ function twinsAmong(leaves: readonly Origin[]): Set<string> {
   const values = [...groups.values()].filter((group) => group.length > 1)
     .map((group) => new Set(group.map(({ stored }) => fingerprint(stored))));
   return new Set(values.flatMap((stored) => stored.size > 1 ? [...stored] : []));
-}
-
-function leavesOf(origin: Origin): Origin[] {
-  return origin.parts === null ? [origin] : [...origin.parts.values()].flatMap(leavesOf);
 }
