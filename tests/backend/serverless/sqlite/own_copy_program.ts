@@ -15,8 +15,6 @@ const [mode, path, kind, other, ...args] = isMainThread ? process.argv.slice(2) 
 
 async function write() {
   const driver = new FileDriver(path, kind === "paged");
-  // Without the `flock` program, as in a distroless image.
-  process.env.PATH = "/missing";
   const outcome = await driver.transaction("write", (query) => {
     query(`CREATE TABLE ${mode} (id INTEGER)`);
     if (mode === "write") return "written\n";

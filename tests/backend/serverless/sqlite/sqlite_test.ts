@@ -52,16 +52,33 @@ Deno.test("Node, Bun and Deno share a SQLite file", { ignore: runtimesIgnored },
       assertMatch(await run(runtimes[at], [program, "suite", newPath()]), /^\d\d passed/);
     });
   }
-  await t.step("Node opens a paged store without permission to start a program", async () => {
-    const flags = ["--permission", "--allow-fs-read=*", "--allow-fs-write=*"];
+  await t.step("a runtime that cannot take a flock opens no file", async () => {
+    const oldDeno = await npmProgram("@deno/linux-x64-glibc", "2.5.6", "deno");
+    const sandbox = ["--permission", "--allow-fs-read=*", "--allow-fs-write=*"];
     const path = newPath();
-    await run(await node(), [...flags, program, "paged", path, "2"]);
+    for (const kind of ["count", "paged"]) {
+      const args = [program, kind, path, "2"];
+      await assertRejects(
+        () => run(oldDeno, ["run", "--no-lock", "-A", ...args]),
+        Error,
+        "Deno 2.7",
+      );
+      const executable = await node();
+      await assertRejects(() => run(executable, [...sandbox, ...args]), Error, "--allow-ffi");
+      await assertRejects(
+        () => run(executable, ["--no-experimental-ffi", ...args]),
+        Error,
+        "node:ffi",
+      );
+    }
+    assertEquals(existsSync(path), false);
+    await run(await node(), [...sandbox, "--allow-ffi", program, "paged", path, "2"]);
     await using store = await openStore({ database: sqliteDatabase(path, { paged: true }) });
     assertEquals((await store.client.get("count"))?.text(), "2");
   });
   await t.step("processes that create the file at once count under one lock", async () => {
     const path = newPath();
-    const oldDeno = await npmProgram("@deno/linux-x64-glibc", "2.5.6", "deno");
+    const oldDeno = await npmProgram("@deno/linux-x64-glibc", "2.7.1", "deno");
     await Promise.all([
       run(oldDeno, ["run", "--no-lock", "-A", program, "count", path, "10"]),
       ...runtimes.map((runtime) => run(runtime, [program, "count", path, "10"])),

@@ -12,7 +12,6 @@ import { setImmediate, setTimeout } from "node:timers/promises";
 import { assert } from "../../../../base/assert.ts";
 import type { Stoppable } from "../../../../base/clock.ts";
 import { messageOf } from "../../../../base/error_message.ts";
-import type { HeldLock } from "../../../../storage/file/held_lock.ts";
 import {
   closedError,
   DatabaseRejectedError,
@@ -30,9 +29,9 @@ import {
   targetOf,
   truncationOf,
 } from "./files.ts";
+import { requireFlock } from "./flock.ts";
 import { LockFile } from "./lock_file.ts";
-import { BUSY, commit, isBusy, LOCK_WAIT_MS_MAX, rollBack } from "./locks.ts";
-import { lockAsOwner, requireNoOwner } from "./owner_lock.ts";
+import { commit, isBusy, LOCK_WAIT_MS_MAX, rollBack } from "./locks.ts";
 import { ownershipError, renewReserve, takeOwnership } from "./sole_owner.ts";
 
 /** A commit takes about one sync, and a longer pause would lose the lock to its next writer. */
@@ -86,8 +85,6 @@ export class FileDriver implements SoleSqlDriver {
   readonly #statements = new Map<string, StatementSync>();
   readonly #lockFile: LockFile;
   #connection: DatabaseSync | null = null;
-  #ownerLock: HeldLock | null = null;
-  #owning: Promise<void> | null = null;
   /** The inode of the file that was first opened. */
   #inode: bigint | null = null;
   #isConfigured = false;
@@ -104,17 +101,18 @@ export class FileDriver implements SoleSqlDriver {
 
   /**
    * @param isExclusive Whether to lock the file until `close`, which `runNow` requires.
-   * @throws {Error} if the runtime has no built-in SQLite
+   * @throws {Error} if the runtime has no built-in SQLite, or cannot take a flock
    */
   constructor(path: string, isExclusive = false) {
     // A static import would fail on older runtimes with an error that names no remedy.
     const sqlite = process.getBuiltinModule?.("node:sqlite");
     if (sqlite === undefined) {
       throw new Error(
-        "Cannot open a SQLite file: this runtime has no node:sqlite; use Node.js 26, Deno 2.5, " +
+        "Cannot open a SQLite file: this runtime has no node:sqlite; use Node.js 26, Deno 2.7, " +
           "Bun 1.4 or later",
       );
     }
+    requireFlock();
     this.isExclusive = isExclusive;
     this.path = path;
     this.#Database = sqlite.DatabaseSync;
@@ -132,20 +130,7 @@ export class FileDriver implements SoleSqlDriver {
     if (this.#connection === null) {
       await this.#checkBeforeOpening().catch((error) => Promise.reject(classify(error)));
     }
-    if (this.isExclusive && !this.#isSalvaging && this.#ownerLock === null) {
-      await (this.#owning ??= this.#own().finally(() => this.#owning = null));
-    }
     return await this.#retryWhileBusy(() => this.#attempt(mode, work));
-  }
-
-  async #own(): Promise<void> {
-    // Connecting creates the reserve.
-    await this.#retryWhileBusy(() => this.#attempt("read", () => {}));
-    this.#ownerLock = await lockAsOwner(this.path).catch((error) => {
-      this.#disconnect();
-      throw classify(error);
-    });
-    if (this.#isClosed) this.#disconnect();
   }
 
   async #retryWhileBusy<T>(attempt: () => T): Promise<T> {
@@ -282,8 +267,6 @@ export class FileDriver implements SoleSqlDriver {
     this.#connection?.close();
     this.#connection = null;
     this.#lockFile.close();
-    this.#ownerLock?.close();
-    this.#ownerLock = null;
   }
 
   #attempt<T>(mode: "read" | "write", work: (query: Query) => T): T {
@@ -375,7 +358,6 @@ export class FileDriver implements SoleSqlDriver {
   }
 
   async #checkBeforeOpening(): Promise<void> {
-    await requireNoOwner(this.path);
     // SQLite would open the remains of a file as a new database.
     const deadlineAtMs = performance.now() + CREATION_MS_MAX;
     for (let problem; (problem = truncationOf(this.path)) !== null;) {
@@ -458,7 +440,7 @@ function classify(error: unknown): unknown {
   if (Object(error).name === "NotCapable") {
     return new DatabaseRejectedError(message, { cause: error });
   }
-  if (BUSY.test(message)) {
+  if (isBusy(error)) {
     const problem = "another process or connection has locked the file";
     return new DatabaseUnavailableError("SQLite", error, problem);
   }

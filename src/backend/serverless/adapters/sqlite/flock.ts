@@ -34,31 +34,45 @@ const LOCK_EX = 2;
 const LOCK_NB = 4;
 const LOCK_UN = 8;
 
-let loadedCall: FlockCall | null | undefined;
+let flock: FlockCall | undefined;
 
-/** Whether this thread is a worker of Bun, which never closes a terminated worker's descriptors. */
-export function isBunWorker(): boolean {
-  return bunGlobal()?.isMainThread === false;
+/**
+ * Loads flock(2). Windows needs none, because there SQLite's locks belong to their own descriptor.
+ * @throws {Error} if the runtime lacks it, and so could enter another process's commit
+ */
+export function requireFlock(): void {
+  if (process.versions.deno === undefined) {
+    if (process.platform === "win32") return;
+    flock ??= process.versions.bun === undefined ? loadInNode() : loadInBun();
+  } else if (!("tryLockSync" in Deno.FsFile.prototype)) {
+    throw unsupportedError('Deno 2.7 or later. Run "deno upgrade"');
+  }
 }
 
 /**
  * Opens an existing file for locking.
- * @returns null on Windows, where SQLite's locks belong to their own descriptor, and if the runtime
- * or the file system cannot take a flock.
+ * @returns null on Windows.
+ * @throws {Error} if the runtime or the file system cannot take a flock
  */
 export function openFlock(path: string): Flock | null {
   if (process.platform === "win32") return null;
+  requireFlock();
   // On NFS, an exclusive lock needs write access.
-  const write = succeeds(() => closeSync(openSync(path, "r+")));
+  const write = isWritable(path);
   const file = process.versions.deno === undefined
     ? openWithFfi(path, write)
     : Deno.openSync(path, { read: true, write });
-  if (file === null) return null;
-  // Deno has `tryLockSync` from 2.7 on.
-  const isSupported = file.tryLockSync !== undefined && succeeds(() => file.unlockSync());
-  if (isSupported && !isBunWorker()) return file;
+  try {
+    // On a file system without flock, the lock would look taken for good.
+    file.unlockSync();
+  } catch (error) {
+    file.close();
+    throw error;
+  }
+  // Bun never closes the descriptors of a terminated worker.
+  if (bunGlobal()?.isMainThread !== false) return file;
   file.close();
-  return isSupported ? heldByWriter(path, write) : null;
+  return heldByWriter(path, write);
 }
 
 /**
@@ -89,43 +103,47 @@ function bunGlobal(): BunGlobal | undefined {
 }
 
 function tryFlock(descriptor: number, isExclusive: boolean): boolean {
-  return loadedCall!(descriptor, (isExclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) === 0;
+  return flock!(descriptor, (isExclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) === 0;
 }
 
-function succeeds(probe: () => void): boolean {
+function unsupportedError(need: string): Error {
+  return new Error(`Cannot open a SQLite file: locking it requires ${need}`);
+}
+
+function isWritable(path: string): boolean {
   try {
-    probe();
+    closeSync(openSync(path, "r+"));
     return true;
   } catch {
     return false;
   }
 }
 
-function openWithFfi(path: string, write: boolean): Flock | null {
-  if (loadedCall === undefined) {
-    loadedCall = process.versions.bun === undefined ? loadInNode() : loadInBun();
-  }
-  const flock = loadedCall;
-  if (flock === null) return null;
+function openWithFfi(path: string, write: boolean): Flock {
   const descriptor = openSync(path, write ? "r+" : "r");
   return {
     tryLockSync: (isExclusive) => tryFlock(descriptor, isExclusive),
     unlockSync() {
-      if (flock(descriptor, LOCK_UN) !== 0) throw new Error(`Cannot unlock ${path}`);
+      if (flock!(descriptor, LOCK_UN) !== 0) throw new Error(`flock failed on ${path}`);
     },
     close: () => closeSync(descriptor),
   };
 }
 
-function loadInNode(): FlockCall | null {
-  if (process.permission?.has("ffi") === false) return null;
+function loadInNode(): FlockCall {
+  if (process.permission?.has("ffi") === false) {
+    throw unsupportedError("node:ffi. Add --allow-ffi to --permission");
+  }
   const { emitWarning } = process;
   // Node.js warns that the module is experimental, but the program itself has not chosen it.
   process.emitWarning = () => {};
   try {
     const ffi = process.getBuiltinModule("node:ffi") as Ffi | undefined;
-    const libc = ffi?.dlopen(null, { flock: { arguments: ["i32", "i32"], return: "i32" } });
-    return libc ? (descriptor, operation) => libc.functions.flock(descriptor, operation) : null;
+    if (ffi === undefined) {
+      throw unsupportedError("node:ffi. Use the latest Node.js, without --no-experimental-ffi");
+    }
+    const libc = ffi.dlopen(null, { flock: { arguments: ["i32", "i32"], return: "i32" } });
+    return (descriptor, operation) => libc.functions.flock(descriptor, operation);
   } finally {
     process.emitWarning = emitWarning;
   }

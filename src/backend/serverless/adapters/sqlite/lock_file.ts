@@ -7,8 +7,8 @@
  * releases without this file.
  *
  * A copy of the whole folder closes this file too, so its holder also takes a flock of the file
- * `-flock`. That cannot replace the others: not every process can take one, and it lets readers
- * starve a writer. It needs its own file, because macOS makes the two kinds of lock conflict.
+ * `-flock`. That cannot replace the others, since it lets readers starve a writer. It needs its
+ * own file, because macOS makes the two kinds of lock conflict.
  */
 import type { DatabaseSync } from "node:sqlite";
 import { messageOf } from "../../../../base/error_message.ts";

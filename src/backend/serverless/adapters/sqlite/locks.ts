@@ -7,15 +7,11 @@ export const LOCK_WAIT_MS_MAX = 3_000;
 /** A commit blocks the event loop for at most this long while other processes finish reading. */
 export const READER_WAIT_MS = 50;
 /** Deno's errors carry no SQLite result code, so all runtimes are matched on SQLite's messages. */
-export const BUSY = /database is locked|database is busy/;
-/**
- * Deno 2.5 hides why a statement cannot be prepared. Usually another process has locked the schema.
- */
-const MAYBE_BUSY = /^failed to prepare statement$/i;
+const BUSY = /database is locked|database is busy/;
 
 /** Whether a statement failed because of another connection's lock. */
 export function isBusy(error: unknown): boolean {
-  return BUSY.test(messageOf(error)) || MAYBE_BUSY.test(messageOf(error));
+  return BUSY.test(messageOf(error));
 }
 
 /**
@@ -25,7 +21,7 @@ export function commit(connection: DatabaseSync): void {
   try {
     connection.exec("COMMIT");
   } catch (error) {
-    if (!BUSY.test(messageOf(error))) throw error;
+    if (!isBusy(error)) throw error;
     try {
       connection.exec(`PRAGMA busy_timeout = ${READER_WAIT_MS}; COMMIT`);
     } finally {

@@ -44,11 +44,7 @@ export function renewReserve(connection: DatabaseSync, path: string): void {
 
 /** The error for a file that stays locked, if a paged store is or would be its only user. */
 export function ownershipError(path: string, isOwner: boolean): DatabaseRejectedError | null {
-  return isOwner || hasReserve(path) ? inUseError() : null;
-}
-
-/** The error for a file that a paged store cannot have to itself. */
-export function inUseError(): DatabaseRejectedError {
+  if (!isOwner && !hasReserve(path)) return null;
   return new DatabaseRejectedError(
     "the SQLite file is in use by another process or connection, and a paged store allows only one; " +
       "connect to that process instead",
@@ -56,7 +52,7 @@ export function inUseError(): DatabaseRejectedError {
 }
 
 /** Whether a paged store has opened the file before. */
-export function hasReserve(path: string): boolean {
+function hasReserve(path: string): boolean {
   try {
     return sizeOf(reserveOf(path)) !== null;
   } catch (error) {
@@ -66,7 +62,6 @@ export function hasReserve(path: string): boolean {
   }
 }
 
-/** The path of a database's reserve. */
-export function reserveOf(path: string): string {
+function reserveOf(path: string): string {
   return `${path}-reserve`;
 }
