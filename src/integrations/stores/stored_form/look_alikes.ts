@@ -5,47 +5,106 @@
  * has swapped two such rows.
  */
 import { leavesOf, type Origin } from "./origins.ts";
-import { fingerprint, partAt, type Replacement, withParts } from "./parts.ts";
-import { type Schema, tryReading } from "./read_back.ts";
-import { HiddenDataError } from "./restore.ts";
+import { describe, fingerprint, isSame, partAt, withParts } from "./parts.ts";
+import { REJECTED, type Schema, tryReading } from "./read_back.ts";
 import type { Traced } from "./tags.ts";
 
+/** Rows that look alike, and the fields of rows that look different. */
+interface Group {
+  readonly rows: readonly Origin[];
+  readonly others: readonly unknown[];
+}
+
+/** Another stored value for a row or one of its fields, which the schema may accept. */
+type Mark = readonly [part: Origin, stored: unknown];
+
 /**
- * Gives such rows distinct values, in one field after another, until each reads back in its place.
- * @throws {HiddenDataError} if no field shows that
+ * Marks such rows, in one way after another, until each mark reads back in its row's place.
+ * @throws {TypeError} if no mark shows that
  */
 export function checkLookAlikes(schema: Schema, root: Origin, traced: Traced): void {
-  let groups = chosenAmong(root, traced).map((rows) => rows.map(markableLeavesOf));
-  for (let field = 0; groups.length > 0; field++) {
-    if (groups.flat().some((leaves) => leaves.length <= field)) throw new HiddenDataError();
-    const marks = groups.map((rows) => rows.map((leaves, at) => markOf(leaves[field], at + 1)));
-    const read = tryReading(schema, withParts(root.stored, marks.flat()));
-    groups = groups.filter((_, at) => marks[at].some(({ path, to }) => partAt(read, path) !== to));
+  const places = new Map<unknown, readonly [list: unknown[], at: number]>();
+  for (const list of traced.origins.keys()) {
+    if (Array.isArray(list)) list.forEach((row, at) => places.set(row, [list, at]));
+  }
+  /** Whether the update removes all these rows, or gives them the same value in their order. */
+  function areTreatedAlike(rows: readonly Origin[]): boolean {
+    const copies = rows.map((row) => traced.copies.get(row) ?? []);
+    return copies.every((own, at) =>
+      own.length === copies[0].length && own.every((copy, count) => {
+        if (at === 0) return true;
+        const previous = copies[at - 1][count];
+        const [from, to] = [previous, copy].map((row) => places.get(row));
+        return from && to && from[0] === to[0] && from[1] < to[1] && isSame(previous, copy);
+      })
+    );
+  }
+  let groups = groupsOf(root, traced).filter(({ rows }) => !areTreatedAlike(rows));
+  for (let way = 0; groups.length > 0; way++) {
+    const marks = groups.map(({ rows, others }) => rows.map((row) => marksOf(row, others)[way]));
+    const unproven = groups.find((_, at) => marks[at].some((mark) => mark === undefined));
+    if (unproven !== undefined) throw choiceError(unproven.rows[0]);
+    const inPlace = readInPlace(schema, root, marks);
+    groups = groups.filter((_, at) => !inPlace.has(marks[at]));
   }
 }
 
-/** The groups of look-alikes that the update neither removes whole, nor keeps in their order. */
-function chosenAmong({ path, shown, parts }: Origin, traced: Traced): Origin[][] {
+function groupsOf({ shown, parts }: Origin, traced: Traced): Group[] {
   const all = [...parts?.values() ?? []].filter((part) => part.parts !== null);
-  const nested = all.flatMap((part) => chosenAmong(part, traced));
-  if (!Array.isArray(shown)) return nested;
-  const result = [partAt(traced.value, path)].flat().flatMap((it) => traced.origins.get(it) ?? []);
-  if (all.length === result.length && all.every((row, at) => row === result[at])) return nested;
-  const places = new Map(result.map((row, at) => [row, at]));
-  const isOutOfOrder = (row: Origin, at: number, rows: Origin[]) =>
-    traced.copies.get(row)?.length !== 1 || !(places.get(row)! > (places.get(rows[at - 1]) ?? -1));
-  const groups = [...Map.groupBy(all, (row) => fingerprint(row.shown)).values()].filter((rows) =>
-    rows.length > 1 && rows.some((row) => traced.copies.has(row)) && rows.some(isOutOfOrder) &&
-    new Set(rows.map(({ stored }) => fingerprint(stored))).size > 1
+  const nested = all.flatMap((part) => groupsOf(part, traced));
+  if (!Array.isArray(shown) || all.length < 2) return nested;
+  const looks = [...Map.groupBy(all, (row) => fingerprint(row.shown)).values()];
+  const groups = looks.filter((rows) => rows.some((row) => !isSame(row.stored, rows[0].stored)));
+  return nested.concat(groups.map((rows) => {
+    const edited = rows.flatMap((row) => traced.copies.get(row) ?? [])
+      .find((copy) => !isSame(copy, rows[0].shown));
+    const neighbor = looks.find((other) => other !== rows)?.[0].stored;
+    return { rows, others: [edited, neighbor] };
+  }));
+}
+
+function marksOf(row: Origin, others: readonly unknown[]): Mark[] {
+  return [
+    ...others.map((other): Mark => [row, { ...Object(row.stored), ...Object(other) }]),
+    ...leavesOf(row).flatMap((leaf) => {
+      const value = typeof leaf.stored === "object" ? leaf.shown : leaf.stored ?? leaf.shown;
+      return variantsOf(value).map((variant): Mark => [leaf, variant]);
+    }),
+  ];
+}
+
+/** Values that often keep a format or a range, as of a date, a UUID or a rating. */
+function variantsOf(value: unknown): unknown[] {
+  if (typeof value === "boolean") return [!value];
+  if (typeof value === "number") return [value + 1, Math.trunc(value / 2)];
+  if (typeof value !== "string") return [];
+  return [(value.startsWith("1") ? "2" : "1") + value.slice(1), `${value}a`];
+}
+
+/**
+ * The groups in which only the marked rows change. Each trial marks the rows by one bit of their
+ * index, which tells all rows apart. It also marks the opposite rows, so that no sort can pass.
+ */
+function readInPlace(schema: Schema, root: Origin, groups: readonly Mark[][]): Set<Mark[]> {
+  let left = groups;
+  for (let bit = 1; left.some(({ length }) => bit < length); bit *= 2) {
+    for (const side of [0, bit]) {
+      const isMarked = (at: number) => (at & bit) === side;
+      const parts = left.flatMap((marks) => marks.filter((_, at) => isMarked(at)))
+        .map(([{ path }, to]) => ({ path, to }));
+      const read = tryReading(schema, withParts(root.stored, parts));
+      if (read === REJECTED) return new Set();
+      left = left.filter((marks) =>
+        marks.every(([{ path, shown }], at) => isSame(partAt(read, path), shown) !== isMarked(at))
+      );
+    }
+  }
+  return new Set(left);
+}
+
+function choiceError({ path }: Origin): TypeError {
+  return new TypeError(
+    `Cannot tell apart the rows of ${describe(path.slice(0, -1))}, because they differ only in ` +
+      "stored data that the schema hides: add a field that identifies them to the schema",
   );
-  return [...nested, ...groups];
-}
-
-function markableLeavesOf(row: Origin): Origin[] {
-  return leavesOf(row).filter(({ shown }) => ["string", "number"].includes(typeof shown));
-}
-
-function markOf({ path, shown }: Origin, count: number): Replacement {
-  if (typeof shown === "string") return { path, to: shown + count };
-  return { path, to: (Number.isSafeInteger(shown) ? Number(shown) : 0) + count };
 }
