@@ -108,7 +108,7 @@ export class FileDriver implements SoleSqlDriver {
     const sqlite = process.getBuiltinModule?.("node:sqlite");
     if (sqlite === undefined) {
       throw new Error(
-        "Cannot open a SQLite file: this runtime has no node:sqlite; use Node.js 26, Deno 2.7, " +
+        "Cannot open a SQLite file: this runtime has no node:sqlite; use Node.js 26.9, Deno 2.7, " +
           "Bun 1.4 or later",
       );
     }

@@ -140,7 +140,7 @@ function loadInNode(): FlockCall {
   try {
     const ffi = process.getBuiltinModule("node:ffi") as Ffi | undefined;
     if (ffi === undefined) {
-      throw unsupportedError("node:ffi. Use the latest Node.js, without --no-experimental-ffi");
+      throw unsupportedError("Node.js 26.9 or later, with node:ffi enabled");
     }
     const libc = ffi.dlopen(null, { flock: { arguments: ["i32", "i32"], return: "i32" } });
     return (descriptor, operation) => libc.functions.flock(descriptor, operation);
