@@ -5,9 +5,12 @@
  * has swapped two such rows.
  */
 import { leavesOf, type Origin } from "./origins.ts";
-import { describe, fingerprint, isSame, partAt, withParts } from "./parts.ts";
+import { describe, differences, fingerprint, isSame, partAt, withParts } from "./parts.ts";
 import { REJECTED, type Schema, tryReading } from "./read_back.ts";
 import type { Traced } from "./tags.ts";
+
+/** Enough for a first, a middle and a last row. */
+const COPIES_MAX = 3;
 
 /** Rows that look alike, and the fields of rows that look different. */
 interface Group {
@@ -27,7 +30,7 @@ export function checkLookAlikes(schema: Schema, root: Origin, traced: Traced): v
   for (const list of traced.origins.keys()) {
     if (Array.isArray(list)) list.forEach((row, at) => places.set(row, [list, at]));
   }
-  /** Whether the update removes all these rows, or gives them the same value in their order. */
+  /** Whether the update removes all these rows, or keeps their order and edits all alike. */
   function areTreatedAlike(rows: readonly Origin[]): boolean {
     const copies = rows.map((row) => traced.copies.get(row) ?? []);
     return copies.every((own, at) =>
@@ -35,11 +38,13 @@ export function checkLookAlikes(schema: Schema, root: Origin, traced: Traced): v
         if (at === 0) return true;
         const previous = copies[at - 1][count];
         const [from, to] = [previous, copy].map((row) => places.get(row));
-        return from && to && from[0] === to[0] && from[1] < to[1] && isSame(previous, copy);
+        const isUnchanged = isSame(previous, rows[at - 1].shown) && isSame(copy, rows[at].shown);
+        const isInOrder = from && to && from[0] === to[0] && from[1] < to[1];
+        return isInOrder && (isUnchanged || isSame(previous, copy));
       })
     );
   }
-  let groups = groupsOf(root, traced).filter(({ rows }) => !areTreatedAlike(rows));
+  let groups = groupsOf(schema, root, traced).filter(({ rows }) => !areTreatedAlike(rows));
   for (let way = 0; groups.length > 0; way++) {
     const marks = groups.map(({ rows, others }) => rows.map((row) => marksOf(row, others)[way]));
     const unproven = groups.find((_, at) => marks[at].some((mark) => mark === undefined));
@@ -49,32 +54,62 @@ export function checkLookAlikes(schema: Schema, root: Origin, traced: Traced): v
   }
 }
 
-function groupsOf({ shown, parts }: Origin, traced: Traced): Group[] {
-  const all = [...parts?.values() ?? []].filter((part) => part.parts !== null);
-  const nested = all.flatMap((part) => groupsOf(part, traced));
-  if (!Array.isArray(shown) || all.length < 2) return nested;
-  const looks = [...Map.groupBy(all, (row) => fingerprint(row.shown)).values()];
+function groupsOf(schema: Schema, root: Origin, traced: Traced): Group[] {
+  const levels = Map.groupBy(listsOf(root), ({ path }) => path.length);
+  return [...levels.values()].flatMap((lists) => {
+    // Safety: a field that differs among copies of one row, as an index does, identifies no row.
+    const repeated = lists.map((list) => ({
+      path: list.path,
+      to: new Array(copyCountOf(list)).fill(rowsOf(list)[0].stored),
+    }));
+    const read = tryReading(schema, withParts(root.stored, repeated));
+    return lists.flatMap((list) => groupsIn(list, partAt(read, list.path), traced));
+  });
+}
+
+/** @param repeated What the schema shows if all rows of the list are the same. */
+function groupsIn(list: Origin, repeated: unknown, traced: Traced): Group[] {
+  const shown = Array.isArray(repeated) && repeated.length === copyCountOf(list) ? repeated : [];
+  const ignored = shown.flatMap((row) => differences(shown[0], row))
+    .map(({ path }) => ({ path, to: undefined }));
+  const lookOf = (row: Origin) => fingerprint(withParts(row.shown, ignored));
+  const looks = [...Map.groupBy(rowsOf(list), lookOf).values()];
   const groups = looks.filter((rows) => rows.some((row) => !isSame(row.stored, rows[0].stored)));
-  return nested.concat(groups.map((rows) => {
-    const edited = rows.flatMap((row) => traced.copies.get(row) ?? [])
-      .find((copy) => !isSame(copy, rows[0].shown));
-    const neighbor = looks.find((other) => other !== rows)?.[0].stored;
-    return { rows, others: [edited, neighbor] };
-  }));
+  return groups.map((rows) => {
+    const [edited] = rows.flatMap((row) =>
+      traced.copies.get(row)?.filter((copy) => !isSame(copy, row.shown)) ?? []
+    );
+    return { rows, others: [edited, looks.find((other) => other !== rows)?.[0].stored] };
+  });
+}
+
+function copyCountOf({ parts }: Origin): number {
+  return Math.min(parts!.size, COPIES_MAX);
+}
+
+function listsOf(origin: Origin): Origin[] {
+  const rows = rowsOf(origin);
+  const nested = rows.flatMap(listsOf);
+  return Array.isArray(origin.shown) && rows.length > 1 ? [origin, ...nested] : nested;
+}
+
+function rowsOf({ parts }: Origin): Origin[] {
+  return [...parts?.values() ?? []].filter((part) => part.parts !== null);
 }
 
 function marksOf(row: Origin, others: readonly unknown[]): Mark[] {
   return [
-    ...others.map((other): Mark => [row, { ...Object(row.stored), ...Object(other) }]),
     ...leavesOf(row).flatMap((leaf) => {
       const value = typeof leaf.stored === "object" ? leaf.shown : leaf.stored ?? leaf.shown;
       return variantsOf(value).map((variant): Mark => [leaf, variant]);
     }),
+    ...others.map((other): Mark => [row, { ...Object(row.stored), ...Object(other) }]),
   ];
 }
 
 /** Values that often keep a format or a range, as of a date, a UUID or a rating. */
 function variantsOf(value: unknown): unknown[] {
+  if (value === null) return ["a", 1];
   if (typeof value === "boolean") return [!value];
   if (typeof value === "number") return [value + 1, Math.trunc(value / 2)];
   if (typeof value !== "string") return [];
