@@ -9,17 +9,16 @@ import { describe, differences, fingerprint, isSame, partAt, withParts } from ".
 import { REJECTED, type Schema, tryReading } from "./read_back.ts";
 import type { Traced } from "./tags.ts";
 
-/** Enough for a first, a middle and a last row. */
-const COPIES_MAX = 3;
-
-/** Rows that look alike, and the fields of rows that look different. */
+/** Rows that look alike, and up to two rows that look different. */
 interface Group {
   readonly rows: readonly Origin[];
   readonly others: readonly unknown[];
+  /** A text that is equal for rows that look alike. */
+  readonly lookOf: (shown: unknown) => string;
 }
 
-/** Another stored value for a row or one of its fields, which the schema may accept. */
-type Mark = readonly [part: Origin, stored: unknown];
+/** Another stored value for a field of a row, which the schema may accept. */
+type Mark = readonly [field: Origin, stored: unknown];
 
 /**
  * Marks such rows, in one way after another, until each mark reads back in its row's place.
@@ -31,20 +30,19 @@ export function checkLookAlikes(schema: Schema, root: Origin, traced: Traced): v
     if (Array.isArray(list)) list.forEach((row, at) => places.set(row, [list, at]));
   }
   /** Whether the update removes all these rows, or keeps their order and edits all alike. */
-  function areTreatedAlike(rows: readonly Origin[]): boolean {
+  function areTreatedAlike({ rows, lookOf }: Group): boolean {
     const copies = rows.map((row) => traced.copies.get(row) ?? []);
     return copies.every((own, at) =>
       own.length === copies[0].length && own.every((copy, count) => {
         if (at === 0) return true;
         const previous = copies[at - 1][count];
         const [from, to] = [previous, copy].map((row) => places.get(row));
-        const isUnchanged = isSame(previous, rows[at - 1].shown) && isSame(copy, rows[at].shown);
         const isInOrder = from && to && from[0] === to[0] && from[1] < to[1];
-        return isInOrder && (isUnchanged || isSame(previous, copy));
+        return isInOrder && lookOf(previous) === lookOf(copy);
       })
     );
   }
-  let groups = groupsOf(schema, root, traced).filter(({ rows }) => !areTreatedAlike(rows));
+  let groups = groupsOf(schema, root, traced).filter((group) => !areTreatedAlike(group));
   for (let way = 0; groups.length > 0; way++) {
     const marks = groups.map(({ rows, others }) => rows.map((row) => marksOf(row, others)[way]));
     const unproven = groups.find((_, at) => marks[at].some((mark) => mark === undefined));
@@ -60,7 +58,7 @@ function groupsOf(schema: Schema, root: Origin, traced: Traced): Group[] {
     // Safety: a field that differs among copies of one row, as an index does, identifies no row.
     const repeated = lists.map((list) => ({
       path: list.path,
-      to: new Array(copyCountOf(list)).fill(rowsOf(list)[0].stored),
+      to: new Array(list.parts!.size).fill(smallestRowOf(list)),
     }));
     const read = tryReading(schema, withParts(root.stored, repeated));
     return lists.flatMap((list) => groupsIn(list, partAt(read, list.path), traced));
@@ -69,22 +67,25 @@ function groupsOf(schema: Schema, root: Origin, traced: Traced): Group[] {
 
 /** @param repeated What the schema shows if all rows of the list are the same. */
 function groupsIn(list: Origin, repeated: unknown, traced: Traced): Group[] {
-  const shown = Array.isArray(repeated) && repeated.length === copyCountOf(list) ? repeated : [];
-  const ignored = shown.flatMap((row) => differences(shown[0], row))
-    .map(({ path }) => ({ path, to: undefined }));
-  const lookOf = (row: Origin) => fingerprint(withParts(row.shown, ignored));
-  const looks = [...Map.groupBy(rowsOf(list), lookOf).values()];
+  const shown = Array.isArray(repeated) && repeated.length === list.parts!.size ? repeated : [];
+  const paths = shown.flatMap((row) => differences(shown[0], row)).map(({ path }) => path);
+  const ignored = [...Map.groupBy(paths, fingerprint).values()]
+    .map(([path]) => ({ path, to: undefined }));
+  const lookOf = (row: unknown) => fingerprint(withParts(row, ignored));
+  const looks = [...Map.groupBy(rowsOf(list), (row) => lookOf(row.shown)).values()];
   const groups = looks.filter((rows) => rows.some((row) => !isSame(row.stored, rows[0].stored)));
   return groups.map((rows) => {
-    const [edited] = rows.flatMap((row) =>
-      traced.copies.get(row)?.filter((copy) => !isSame(copy, row.shown)) ?? []
-    );
-    return { rows, others: [edited, looks.find((other) => other !== rows)?.[0].stored] };
+    const look = lookOf(rows[0].shown);
+    const copies = rows.flatMap((row) => traced.copies.get(row) ?? []);
+    const edited = copies.find((copy) => lookOf(copy) !== look);
+    return { rows, lookOf, others: [edited, looks.find((other) => other !== rows)?.[0].stored] };
   });
 }
 
-function copyCountOf({ parts }: Origin): number {
-  return Math.min(parts!.size, COPIES_MAX);
+/** Copies of a larger row could be far larger than the stored value. */
+function smallestRowOf(list: Origin): unknown {
+  const rows = rowsOf(list).map(({ stored }) => ({ stored, size: JSON.stringify(stored).length }));
+  return rows.reduce((least, row) => row.size < least.size ? row : least).stored;
 }
 
 function listsOf(origin: Origin): Origin[] {
@@ -98,13 +99,11 @@ function rowsOf({ parts }: Origin): Origin[] {
 }
 
 function marksOf(row: Origin, others: readonly unknown[]): Mark[] {
-  return [
-    ...leavesOf(row).flatMap((leaf) => {
-      const value = typeof leaf.stored === "object" ? leaf.shown : leaf.stored ?? leaf.shown;
-      return variantsOf(value).map((variant): Mark => [leaf, variant]);
-    }),
-    ...others.map((other): Mark => [row, { ...Object(row.stored), ...Object(other) }]),
-  ];
+  return leavesOf(row).filter(({ shown }) => shown !== undefined).flatMap((leaf) => {
+    const value = typeof leaf.stored === "object" ? leaf.shown : leaf.stored ?? leaf.shown;
+    const borrowed = others.map((other) => partAt(other, leaf.path.slice(row.path.length)));
+    return [...variantsOf(value), ...borrowed].map((stored): Mark => [leaf, stored]);
+  });
 }
 
 /** Values that often keep a format or a range, as of a date, a UUID or a rating. */
@@ -140,6 +139,6 @@ function readInPlace(schema: Schema, root: Origin, groups: readonly Mark[][]): S
 function choiceError({ path }: Origin): TypeError {
   return new TypeError(
     `Cannot tell apart the rows of ${describe(path.slice(0, -1))}, because they differ only in ` +
-      "stored data that the schema hides: add a field that identifies them to the schema",
+      "stored data that the schema hides: store an ID in each, and add it to the schema",
   );
 }
