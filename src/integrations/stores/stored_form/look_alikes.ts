@@ -5,7 +5,15 @@
  * has swapped two such rows.
  */
 import { leavesOf, type Origin } from "./origins.ts";
-import { describe, differences, fingerprint, isSame, partAt, withParts } from "./parts.ts";
+import {
+  describe,
+  differences,
+  fingerprint,
+  isSame,
+  partAt,
+  type Path,
+  withParts,
+} from "./parts.ts";
 import { REJECTED, type Schema, tryReading } from "./read_back.ts";
 import type { Traced } from "./tags.ts";
 
@@ -67,10 +75,7 @@ function groupsOf(schema: Schema, root: Origin, traced: Traced): Group[] {
 
 /** @param repeated What the schema shows if all rows of the list are the same. */
 function groupsIn(list: Origin, repeated: unknown, traced: Traced): Group[] {
-  const shown = Array.isArray(repeated) && repeated.length === list.parts!.size ? repeated : [];
-  const paths = shown.flatMap((row) => differences(shown[0], row)).map(({ path }) => path);
-  const ignored = [...Map.groupBy(paths, fingerprint).values()]
-    .map(([path]) => ({ path, to: undefined }));
+  const ignored = fieldsOfPlace(list, repeated).map((path) => ({ path, to: undefined }));
   const lookOf = (row: unknown) => fingerprint(withParts(row, ignored));
   const looks = [...Map.groupBy(rowsOf(list), (row) => lookOf(row.shown)).values()];
   const groups = looks.filter((rows) => rows.some((row) => !isSame(row.stored, rows[0].stored)));
@@ -80,6 +85,22 @@ function groupsIn(list: Origin, repeated: unknown, traced: Traced): Group[] {
     const edited = copies.find((copy) => lookOf(copy) !== look);
     return { rows, lookOf, others: [edited, looks.find((other) => other !== rows)?.[0].stored] };
   });
+}
+
+/** The fields whose value may come from a row's place. */
+function fieldsOfPlace(list: Origin, repeated: unknown): Path[] {
+  const varying = (rows: unknown[]) => {
+    const paths = rows.flatMap((row) => differences(rows[0], row)).map(({ path }) => path);
+    return [...Map.groupBy(paths, fingerprint).values()].map(([path]) => path);
+  };
+  if (Array.isArray(repeated) && repeated.length === list.parts!.size) return varying(repeated);
+  // The schema refuses duplicates, so only a stored field that does not count the rows is trusted.
+  const rows = rowsOf(list);
+  const startOf = (at: number, path: Path) => Number(partAt(rows[at].shown, path)) - at;
+  return varying(rows.map(({ shown }) => shown)).filter((path) =>
+    rows.every(({ stored }) => partAt(stored, path) === undefined) ||
+    rows.every((_, at) => startOf(at, path) === startOf(0, path))
+  );
 }
 
 /** Copies of a larger row could be far larger than the stored value. */
@@ -106,11 +127,11 @@ function marksOf(row: Origin, others: readonly unknown[]): Mark[] {
   });
 }
 
-/** Values that often keep a format or a range, as of a date, a UUID or a rating. */
+/** Values that often keep a format or a range, as of a date, a rating or a unique ID. */
 function variantsOf(value: unknown): unknown[] {
   if (value === null) return ["a", 1];
   if (typeof value === "boolean") return [!value];
-  if (typeof value === "number") return [value + 1, Math.trunc(value / 2)];
+  if (typeof value === "number") return [value + 1, Math.trunc(value / 2), value + 1_000_000];
   if (typeof value !== "string") return [];
   return [(value.startsWith("1") ? "2" : "1") + value.slice(1), `${value}a`];
 }
