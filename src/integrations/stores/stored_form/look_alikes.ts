@@ -4,7 +4,7 @@
  * Why: rows are paired with their stored form by position, and no comparison shows that a schema
  * has swapped two such rows.
  */
-import { leavesOf, type Origin } from "./origins.ts";
+import { leavesOf, type Origin, rowsOf } from "./origins.ts";
 import {
   describe,
   differences,
@@ -14,6 +14,7 @@ import {
   type Path,
   withParts,
 } from "./parts.ts";
+import { placeFieldsOf } from "./place_fields.ts";
 import { REJECTED, type Schema, tryReading } from "./read_back.ts";
 import type { Traced } from "./tags.ts";
 
@@ -21,8 +22,8 @@ import type { Traced } from "./tags.ts";
 interface Group {
   readonly rows: readonly Origin[];
   readonly others: readonly unknown[];
-  /** A text that is equal for rows that look alike. */
-  readonly lookOf: (shown: unknown) => string;
+  /** What the update has changed in a copy of a row. */
+  readonly editOf: (row: Origin, copy: unknown) => unknown[];
 }
 
 /** Another stored value for a field of a row, which the schema may accept. */
@@ -38,7 +39,7 @@ export function checkLookAlikes(schema: Schema, root: Origin, traced: Traced): v
     if (Array.isArray(list)) list.forEach((row, at) => places.set(row, [list, at]));
   }
   /** Whether the update removes all these rows, or keeps their order and edits all alike. */
-  function areTreatedAlike({ rows, lookOf }: Group): boolean {
+  function areTreatedAlike({ rows, editOf }: Group): boolean {
     const copies = rows.map((row) => traced.copies.get(row) ?? []);
     return copies.every((own, at) =>
       own.length === copies[0].length && own.every((copy, count) => {
@@ -46,7 +47,7 @@ export function checkLookAlikes(schema: Schema, root: Origin, traced: Traced): v
         const previous = copies[at - 1][count];
         const [from, to] = [previous, copy].map((row) => places.get(row));
         const isInOrder = from && to && from[0] === to[0] && from[1] < to[1];
-        return isInOrder && lookOf(previous) === lookOf(copy);
+        return isInOrder && isSame(editOf(rows[at - 1], previous), editOf(rows[at], copy));
       })
     );
   }
@@ -62,61 +63,37 @@ export function checkLookAlikes(schema: Schema, root: Origin, traced: Traced): v
 
 function groupsOf(schema: Schema, root: Origin, traced: Traced): Group[] {
   const levels = Map.groupBy(listsOf(root), ({ path }) => path.length);
-  return [...levels.values()].flatMap((lists) => {
-    // Safety: a field that differs among copies of one row, as an index does, identifies no row.
-    const repeated = lists.map((list) => ({
-      path: list.path,
-      to: new Array(list.parts!.size).fill(smallestRowOf(list)),
-    }));
-    const read = tryReading(schema, withParts(root.stored, repeated));
-    return lists.flatMap((list) => groupsIn(list, partAt(read, list.path), traced));
-  });
-}
-
-/** @param repeated What the schema shows if all rows of the list are the same. */
-function groupsIn(list: Origin, repeated: unknown, traced: Traced): Group[] {
-  const ignored = fieldsOfPlace(list, repeated).map((path) => ({ path, to: undefined }));
-  const lookOf = (row: unknown) => fingerprint(withParts(row, ignored));
-  const looks = [...Map.groupBy(rowsOf(list), (row) => lookOf(row.shown)).values()];
-  const groups = looks.filter((rows) => rows.some((row) => !isSame(row.stored, rows[0].stored)));
-  return groups.map((rows) => {
-    const look = lookOf(rows[0].shown);
-    const copies = rows.flatMap((row) => traced.copies.get(row) ?? []);
-    const edited = copies.find((copy) => lookOf(copy) !== look);
-    return { rows, lookOf, others: [edited, looks.find((other) => other !== rows)?.[0].stored] };
-  });
-}
-
-/** The fields whose value may come from a row's place. */
-function fieldsOfPlace(list: Origin, repeated: unknown): Path[] {
-  const varying = (rows: unknown[]) => {
-    const paths = rows.flatMap((row) => differences(rows[0], row)).map(({ path }) => path);
-    return [...Map.groupBy(paths, fingerprint).values()].map(([path]) => path);
-  };
-  if (Array.isArray(repeated) && repeated.length === list.parts!.size) return varying(repeated);
-  // The schema refuses duplicates, so only a stored field that does not count the rows is trusted.
-  const rows = rowsOf(list);
-  const startOf = (at: number, path: Path) => Number(partAt(rows[at].shown, path)) - at;
-  return varying(rows.map(({ shown }) => shown)).filter((path) =>
-    rows.every(({ stored }) => partAt(stored, path) === undefined) ||
-    rows.every((_, at) => startOf(at, path) === startOf(0, path))
+  return [...levels.values()].flatMap((lists) =>
+    placeFieldsOf(schema, root, lists).flatMap((fields, at) => groupsIn(lists[at], fields, traced))
   );
 }
 
-/** Copies of a larger row could be far larger than the stored value. */
-function smallestRowOf(list: Origin): unknown {
-  const rows = rowsOf(list).map(({ stored }) => ({ stored, size: JSON.stringify(stored).length }));
-  return rows.reduce((least, row) => row.size < least.size ? row : least).stored;
+/** @param ignored The fields that may identify no row. */
+function groupsIn(list: Origin, ignored: readonly Path[], traced: Traced): Group[] {
+  const blanks = ignored.map((path) => ({ path, to: undefined }));
+  const lookOf = (row: Origin) => fingerprint(withParts(row.shown, blanks));
+  const ignoredKeys = new Set(ignored.map(fingerprint));
+  // A random default differs in each run, without any edit.
+  const editOf = (row: Origin, copy: unknown) =>
+    differences(row.shown, copy)
+      .filter(({ path }) =>
+        !ignoredKeys.has(fingerprint(path)) || partAt(row.stored, path) !== undefined
+      )
+      .map(({ path, to }) => ({ path, to }));
+  const looks = [...Map.groupBy(rowsOf(list), lookOf).values()];
+  const groups = looks.filter((rows) => rows.some((row) => !isSame(row.stored, rows[0].stored)));
+  return groups.map((rows) => {
+    const [edited] = rows.flatMap((row) =>
+      traced.copies.get(row)?.filter((copy) => editOf(row, copy).length > 0) ?? []
+    );
+    return { rows, editOf, others: [edited, looks.find((other) => other !== rows)?.[0].stored] };
+  });
 }
 
 function listsOf(origin: Origin): Origin[] {
   const rows = rowsOf(origin);
   const nested = rows.flatMap(listsOf);
   return Array.isArray(origin.shown) && rows.length > 1 ? [origin, ...nested] : nested;
-}
-
-function rowsOf({ parts }: Origin): Origin[] {
-  return [...parts?.values() ?? []].filter((part) => part.parts !== null);
 }
 
 function marksOf(row: Origin, others: readonly unknown[]): Mark[] {
