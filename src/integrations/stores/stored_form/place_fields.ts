@@ -4,10 +4,30 @@ import { differences, fingerprint, isSame, partAt, type Path, withParts } from "
 import { type Schema, tryReading } from "./read_back.ts";
 
 /**
- * For each list, the fields that may identify no row. The schema must pass a trial to clear one.
+ * For each list, the fields that may identify no row.
  * @param lists None may contain another, because they share each trial.
  */
 export function placeFieldsOf(schema: Schema, root: Origin, lists: readonly Origin[]): Path[][] {
+  return suspectsOf(schema, root, lists).map((paths, at) => [...paths, ...addedTo(lists[at])]);
+}
+
+/**
+ * The varying fields that only the schema adds, unless it renames all fields. A running total
+ * depends on the place too, but may not show that in a trial.
+ */
+function addedTo(list: Origin): Path[] {
+  const fields = Map.groupBy(
+    rowsOf(list).flatMap(({ parts }) => [...parts!]).filter(([, { shown }]) => shown !== undefined),
+    ([name]) => name,
+  );
+  const added = [...fields].filter(([, all]) => all.every(([, it]) => it.stored === undefined));
+  if (added.length === fields.size) return [];
+  const names = new Set(added.map(([name]) => name));
+  return varyingFieldsOf(rowsOf(list).map(({ shown }) => shown)).filter(([it]) => names.has(it));
+}
+
+/** The fields that the schema does not clear in a trial. */
+function suspectsOf(schema: Schema, root: Origin, lists: readonly Origin[]): Path[][] {
   /** What the schema shows for other rows. Null if it rejects them, or drops or adds one. */
   function read(change: (rows: unknown[]) => unknown[]): (unknown[] | null)[] {
     const parts = lists.map(({ path, stored }) => ({ path, to: change(stored as unknown[]) }));
