@@ -4,7 +4,7 @@
  * Why: rows are paired with their stored form by position, and no comparison shows that a schema
  * has swapped two such rows.
  */
-import { leavesOf, type Origin, rowsOf } from "./origins.ts";
+import { leavesOf, type Origin, originOf, rowsOf } from "./origins.ts";
 import {
   describe,
   differences,
@@ -12,6 +12,7 @@ import {
   isSame,
   partAt,
   type Path,
+  type Replacement,
   withParts,
 } from "./parts.ts";
 import { placeFieldsOf } from "./place_fields.ts";
@@ -27,7 +28,10 @@ interface Group {
 }
 
 /** Another stored value for a field of a row, which the schema may accept. */
-type Mark = readonly [field: Origin, stored: unknown];
+interface Mark extends Replacement {
+  /** The part that should then show another value. */
+  readonly observed: Origin;
+}
 
 /**
  * Marks such rows, in one way after another, until each mark reads back in its row's place.
@@ -53,9 +57,11 @@ export function checkLookAlikes(schema: Schema, root: Origin, traced: Traced): v
   }
   let groups = groupsOf(schema, root, traced).filter((group) => !areTreatedAlike(group));
   for (let way = 0; groups.length > 0; way++) {
-    const marks = groups.map(({ rows, others }) => rows.map((row) => marksOf(row, others)[way]));
-    const unproven = groups.find((_, at) => marks[at].some((mark) => mark === undefined));
-    if (unproven !== undefined) throw choiceError(unproven.rows[0]);
+    const marks = groups.map((group) => {
+      const markOf = waysOf(group)[way];
+      if (markOf === undefined) throw choiceError(group.rows[0]);
+      return group.rows.map(markOf);
+    });
     const inPlace = readInPlace(schema, root, marks);
     groups = groups.filter((_, at) => !inPlace.has(marks[at]));
   }
@@ -96,11 +102,27 @@ function listsOf(origin: Origin): Origin[] {
   return Array.isArray(origin.shown) && rows.length > 1 ? [origin, ...nested] : nested;
 }
 
-function marksOf(row: Origin, others: readonly unknown[]): Mark[] {
-  return leavesOf(row).filter(({ shown }) => shown !== undefined).flatMap((leaf) => {
-    const value = typeof leaf.stored === "object" ? leaf.shown : leaf.stored ?? leaf.shown;
-    const borrowed = others.map((other) => partAt(other, leaf.path.slice(row.path.length)));
-    return [...variantsOf(value), ...borrowed].map((stored): Mark => [leaf, stored]);
+/** For each way to mark the rows of a group, a function that marks one of them. */
+function waysOf({ rows: [first], others }: Group): ((row: Origin) => Mark)[] {
+  const within = ({ path }: Origin) => path.slice(first.path.length);
+  const shown = leavesOf(first).filter((leaf) => leaf.shown !== undefined).map(within);
+  // The schema may show these under another name, so the whole row is observed.
+  const unshown = leavesOf(originOf(first.stored, first.stored, undefined, first.path)).map(within)
+    .filter((field) => partAt(first.shown, field) === undefined);
+  return [...shown, ...unshown].flatMap((field, at) => {
+    function valuesOf(row: Origin): unknown[] {
+      const stored = partAt(row.stored, field);
+      const value = typeof stored === "object" ? undefined : stored;
+      const borrowed = others.map((other) => partAt(other, field));
+      return [...variantsOf(value ?? partAt(row.shown, field)), ...borrowed];
+    }
+    return valuesOf(first).map((_, variant) => (row: Origin) => ({
+      path: [...row.path, ...field],
+      to: valuesOf(row)[variant],
+      observed: at < shown.length
+        ? field.reduce((it, name) => it.parts?.get(name) ?? it, row)
+        : row,
+    }));
   });
 }
 
@@ -122,12 +144,13 @@ function readInPlace(schema: Schema, root: Origin, groups: readonly Mark[][]): S
   for (let bit = 1; left.some(({ length }) => bit < length); bit *= 2) {
     for (const side of [0, bit]) {
       const isMarked = (at: number) => (at & bit) === side;
-      const parts = left.flatMap((marks) => marks.filter((_, at) => isMarked(at)))
-        .map(([{ path }, to]) => ({ path, to }));
+      const parts = left.flatMap((marks) => marks.filter((_, at) => isMarked(at)));
       const read = tryReading(schema, withParts(root.stored, parts));
       if (read === REJECTED) return new Set();
       left = left.filter((marks) =>
-        marks.every(([{ path, shown }], at) => isSame(partAt(read, path), shown) !== isMarked(at))
+        marks.every(({ observed: { path, shown } }, at) =>
+          isSame(partAt(read, path), shown) !== isMarked(at)
+        )
       );
     }
   }

@@ -11,19 +11,11 @@ export function placeFieldsOf(schema: Schema, root: Origin, lists: readonly Orig
   return suspectsOf(schema, root, lists).map((paths, at) => [...paths, ...addedTo(lists[at])]);
 }
 
-/**
- * The varying fields that only the schema adds, unless it renames all fields. A running total
- * depends on the place too, but may not show that in a trial.
- */
+/** The varying fields that no row stores. A running total may pass both trials. */
 function addedTo(list: Origin): Path[] {
-  const fields = Map.groupBy(
-    rowsOf(list).flatMap(({ parts }) => [...parts!]).filter(([, { shown }]) => shown !== undefined),
-    ([name]) => name,
-  );
-  const added = [...fields].filter(([, all]) => all.every(([, it]) => it.stored === undefined));
-  if (added.length === fields.size) return [];
-  const names = new Set(added.map(([name]) => name));
-  return varyingFieldsOf(rowsOf(list).map(({ shown }) => shown)).filter(([it]) => names.has(it));
+  const rows = rowsOf(list);
+  return varyingFieldsOf(rows.map(({ shown }) => shown))
+    .filter((path) => rows.every(({ stored }) => partAt(stored, path) === undefined));
 }
 
 /** The fields that the schema does not clear in a trial. */
