@@ -130,6 +130,8 @@ Deno.test("restoreStore() changes nothing if its argument is no backup, or the s
   await (await openStore({ kv })).close();
   const missing = createReadStream(`${tempDirectory()}/missing`);
   await assertRejects(() => restoreStore(missing, { kv }), StoreDataError, "the store exists");
+  // The restore does not wait for the stream. `once` would handle the stream's error in its place.
+  await until(() => missing.closed);
   await assertRejects(() => restoreStore(new ReadableStream(), { kv }), StoreDataError, "exists");
   await (await openStore({ kv })).close();
 });
