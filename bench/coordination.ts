@@ -18,7 +18,6 @@
  * `etcd3` on Node.js. In the row `puts`, each client has one connection to each member, and every
  * put creates a key.
  */
-import { fileURLToPath } from "node:url";
 import { npmPackage } from "../tests/runtimes/npm_program.ts";
 import { node } from "../tests/runtimes/runtimes.ts";
 import { ETCD, KVORUM, LocalCluster, type Program } from "../tests/support/local_cluster.ts";
@@ -27,7 +26,8 @@ import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
 import type { Load } from "./support/coordination_load.ts";
 import { buildGenerator } from "./support/go_load.ts";
-import { clientOf, LOAD_SCRIPT, serverOf, spawnLoad } from "./support/load_process.ts";
+import { installedUrl } from "./support/installed_library.ts";
+import { clientFrom, clientOf, LOAD_SCRIPT, serverOf, spawnLoad } from "./support/load_process.ts";
 import { median } from "./support/median.ts";
 import { cpuMicros } from "./support/process_usage.ts";
 import { compared } from "./support/ratios.ts";
@@ -48,7 +48,6 @@ const ROWS: Readonly<Record<string, Row>> = {
   puts: { kind: "puts", connections: 3, callers: 1_000, count: 30_000 },
   gets: { kind: "gets", connections: 3, callers: 1_000, count: 30_000 },
 };
-const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
 /** A running cluster. */
 interface Servers {
@@ -131,7 +130,7 @@ const other = flag("against", "");
 const STARTERS = {
   etcd: () => startLoad(etcd, [generator]),
   grpc: () => startLoad(kvorum, [generator]),
-  websocket: () => startLoad(kvorum, clientOf(ROOT)),
+  websocket: () => startLoad(kvorum, clientFrom(installedUrl("@kvorum/kvorum"))),
   etcd3: async () =>
     startLoad(etcd, [await node(), LOAD_SCRIPT, "etcd3", await npmPackage("etcd3", "1.1.2")]),
   other: async () => startLoad(await startServers(serverOf(other)), clientOf(other)),

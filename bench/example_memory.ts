@@ -7,15 +7,13 @@
  * The default is 40,000 puts. Needs Linux.
  */
 import { connect } from "@kvorum/kvorum";
-import { fileURLToPath } from "node:url";
-import { installedPackage } from "../tests/support/bundle_program.ts";
-import { LocalCluster, type Program } from "../tests/support/local_cluster.ts";
+import { LocalCluster } from "../tests/support/local_cluster.ts";
 import { integerFlag } from "../tools/program.ts";
-import { run } from "../tools/release/npm_package.ts";
 import { say } from "../tools/say.ts";
+import { installedMember } from "./support/installed_member.ts";
 import { peakMemoryBytes } from "./support/process_usage.ts";
 
-const MEMBER = fileURLToPath(new URL("support/example_member.ts", import.meta.url));
+const MEMBER = new URL("support/example_member.ts", import.meta.url);
 const PASSWORD = "only for this benchmark";
 const CALLER_COUNT = 8;
 const PUTS_AFTER_RESTART = 1_000;
@@ -44,15 +42,9 @@ async function measure(cluster: LocalCluster, putCount: number): Promise<void> {
   say(`After ${putCount} puts: memory ${memory}; disk ${disk}`);
 }
 
-/** Puts the member's program into a project in which the package is installed. */
-async function installedMember(): Promise<Program> {
-  const path = `${await installedPackage()}/member.js`;
-  await run(Deno.execPath(), ["bundle", "--external=@kvorum/kvorum/*", `--output=${path}`, MEMBER]);
-  return [Deno.execPath(), "run", "-A", "--unstable-kv", path];
-}
-
 const putCount = integerFlag("puts", 40_000);
-await using cluster = new LocalCluster(3, ["--root-password", PASSWORD], await installedMember());
+const program = await installedMember(MEMBER);
+await using cluster = new LocalCluster(3, ["--root-password", PASSWORD], program);
 await cluster.start();
 await measure(cluster, putCount);
 for (const member of cluster.members) {

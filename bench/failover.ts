@@ -7,27 +7,27 @@
  * The default is 40 rounds. With a path, it measures that etcd instead. Embedded members use the
  * file log.
  */
-import { fileURLToPath } from "node:url";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
 import { ETCD, LocalCluster } from "../tests/support/local_cluster.ts";
+import { installedMember } from "./support/installed_member.ts";
 import { median } from "./support/median.ts";
 
 /** A server may forward a write to the dead leader, so the client retries. */
 const ATTEMPT_MS = 250;
-const MEMBER = fileURLToPath(new URL("support/flagged_member.ts", import.meta.url));
+const MEMBER = new URL("support/flagged_member.ts", import.meta.url);
 
 const rounds = Number(flag("rounds", "40"));
 const etcd = flag("etcd", "");
 const isEmbedded = flag("host", "serve") === "embedded";
 
-function newCluster(): LocalCluster {
+async function newCluster(): Promise<LocalCluster> {
   if (etcd !== "") return new LocalCluster(3, [], [etcd, ...ETCD.slice(1)]);
-  if (isEmbedded) return new LocalCluster(3, [], [Deno.execPath(), "run", "-A", MEMBER]);
+  if (isEmbedded) return new LocalCluster(3, [], await installedMember(MEMBER));
   return new LocalCluster(3, ["--storage", flag("storage", "file")]);
 }
 
-await using cluster = newCluster();
+await using cluster = await newCluster();
 await cluster.start();
 
 const times: number[] = [];

@@ -9,15 +9,21 @@
  * discarded. Values have 100 bytes. The part `rows` needs workerd.
  */
 import process from "node:process";
-import { keepChanges, type KvorumClient, listChanges, op, revert } from "@kvorum/kvorum";
-import { InProcessMember } from "@kvorum/kvorum/embedded";
+import type * as Main from "../mod.ts";
+import type * as Embedded from "../src/host/embedded/mod.ts";
 import { memoryLogStore } from "../src/storage/memory/memory_log_store.ts";
 import { Workerd } from "../tests/integrations/cloudflare/workerd.ts";
 import { bundleProgram } from "../tests/support/bundle_program.ts";
 import { sleep } from "../tests/support/sleep.ts";
 import { flag, integerFlag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
+import { importInstalled } from "./support/installed_library.ts";
 import { compared } from "./support/ratios.ts";
+
+const { keepChanges, listChanges, op, revert } = await importInstalled<typeof Main>(
+  "@kvorum/kvorum",
+);
+const { InProcessMember } = await importInstalled<typeof Embedded>("@kvorum/kvorum/embedded");
 
 const MIB = 1_048_576;
 const FLAGS = { prefix: "flags/" };
@@ -27,7 +33,7 @@ const roundCount = integerFlag("rounds", 7);
 const valueOf = (n: number) => `${n}`.padEnd(100);
 
 /** The CPU time of one put, in microseconds. */
-async function putMicroseconds(client: KvorumClient, callers: number, count: number) {
+async function putMicroseconds(client: Main.KvorumClient, callers: number, count: number) {
   let next = 0;
   const before = process.cpuUsage();
   await Promise.all(Array.from({ length: callers }, async () => {
@@ -53,7 +59,7 @@ async function measurePuts(callers: number, count: number): Promise<void> {
   say(`${title}: ${compared(costs.journaled, costs.plain, 1)}`);
 }
 
-async function writeAll(client: KvorumClient, keyCount: number, n: number): Promise<number> {
+async function writeAll(client: Main.KvorumClient, keyCount: number, n: number): Promise<number> {
   let revision = 0;
   for (let at = 0; at < keyCount; at += 100) {
     const puts = Array.from({ length: 100 }, (_, i) => op.put(`flags/${at + i}`, valueOf(n)));

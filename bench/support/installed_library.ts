@@ -8,7 +8,12 @@ const VARIABLE = "KVORUM_BENCH_PROJECT";
 const project = Deno.env.get(VARIABLE) ?? (await installedTarball()).project;
 Deno.env.set(VARIABLE, project);
 
-/** Imports an entry point of the package, such as `@kvorum/kvorum/serverless`. */
+/** The URL of an entry point of the package, such as `@kvorum/kvorum/serverless`. */
+export function installedUrl(specifier: string): string {
+  return pathToFileURL(createRequire(`${project}/`).resolve(specifier)).href;
+}
+
+/** Imports such an entry point. */
 export function importInstalled<Module>(specifier: string): Promise<Module> {
-  return import(pathToFileURL(createRequire(`${project}/`).resolve(specifier)).href);
+  return import(installedUrl(specifier));
 }

@@ -16,10 +16,14 @@ export interface LoadProcess extends AsyncDisposable {
   exchange(line?: string): Promise<string>;
 }
 
-/** The load on Deno, with the client of the checkout at `root`. */
+/** The load on Deno, with the client that `module` exports. */
+export function clientFrom(module: string): Program {
+  return [Deno.execPath(), "run", "--quiet", "-A", LOAD_SCRIPT, "kvorum", module];
+}
+
+/** The same with the client of the checkout at `root`. */
 export function clientOf(root: string): Program {
-  const client = `${root}/src/client/mod.ts`;
-  return [Deno.execPath(), "run", "--quiet", "-A", LOAD_SCRIPT, "kvorum", client];
+  return clientFrom(`${root}/src/client/mod.ts`);
 }
 
 /** A member that runs the source of the checkout at `root`. */
