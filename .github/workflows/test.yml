@@ -29,7 +29,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 26
-      - run: npx -y deno@2.9.10 task test
+      - run: npx -y deno@2.9.11 task test
 
   # The gate for each change, also `changed` for a pull request, and the full run each night.
   ci:
@@ -68,4 +68,4 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 26
-      - run: npx -y deno@2.9.10 task sweep --minutes 60
+      - run: npx -y deno@2.9.11 task sweep --minutes 60

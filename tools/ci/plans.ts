@@ -16,7 +16,7 @@ export const BUILD: Job = commandJob("build", "deno run -A --no-check tools/ci/b
 
 /** The jobs that the gate and the full run have in common. */
 export const SHARED_JOBS: readonly Job[] = [
-  commandJob("fresh", "bash .ci/fresh npx -y deno@2.9.10 task test"),
+  commandJob("fresh", "bash .ci/fresh npx -y deno@2.9.11 task test"),
   commandJob("checks", "deno task ok checks"),
   BUILD,
   commandJob("test files", "deno run -A --no-check tools/load_tests.ts"),

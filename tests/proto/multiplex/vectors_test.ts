@@ -144,7 +144,7 @@ Deno.test("A hello without one of its features names the oldest supported releas
   const server = written((writer) => writeServerHello(SERVER_HELLO, writer));
   for (const [decode, hello] of [[decodeClientHello, client], [decodeServerHello, server]]) {
     for (const missing of [1, 2, 3]) {
-      assertThrows(() => decode(hello.subarray(0, -missing)), Error, "Kvorum 0.15.0 or later");
+      assertThrows(() => decode(hello.subarray(0, -missing)), Error, "Kvorum 0.16.0 or later");
     }
   }
 });
