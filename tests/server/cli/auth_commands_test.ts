@@ -35,7 +35,7 @@ role grant-permission shop readwrite orders/ --prefix
 role grant-permission shop READ a
 role grant-permission shop write b c
 role grant-permission shop read z --from-key
-role grant-permission shop read  --prefix
+role grant-permission shop read  --from-key
 role grant-permission shop write b d
 role grant-permission shop write d b
 role grant-permission nothing write b c

@@ -40,7 +40,7 @@ Deno.test("kvorum put, get and del support every form of key and range", () =>
     assertEquals(await cli.succeeds("del --range -- -k -l"), "1\n");
     assertEquals(await cli.succeeds("del k"), "1\n");
     assertEquals(await cli.succeeds("del a --prev-kv"), "1\na\n1\n");
-    assertEquals(await cli.succeeds("del  --prefix"), "1\n");
+    assertEquals(await cli.succeeds("del  --from-key"), "1\n");
   }));
 
 Deno.test("kvorum --json prints JSON, and plain output handles binary values", () =>

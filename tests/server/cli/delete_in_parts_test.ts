@@ -42,5 +42,5 @@ Deno.test("kvorum del --in-parts takes every form of range, and --prev-kv", asyn
     await cli.succeeds("del p --from-key --in-parts --prev-kv --json"),
   );
   assertEquals([deleted, previous.length, previous.at(-1).key], [10_002, 10_002, "z"]);
-  assertEquals(await cli.succeeds("del  --prefix --in-parts"), "1\n");
+  assertEquals(await cli.succeeds("del  --from-key --in-parts"), "1\n");
 });
