@@ -68,19 +68,30 @@ export class Probes {
       .cell();
   }
 
-  /** Serves a request, or returns null if the path is not one of these. */
-  respond(path: string, request: Request): Promise<Response> | Response | null {
+  /**
+   * Serves a request, or returns null if the path is not one of these.
+   * @param further Checks that `/readyz` adds for this request's listener.
+   */
+  respond(
+    path: string,
+    request: Request,
+    further: NamedChecks = {},
+  ): Promise<Response> | Response | null {
     const own = this.#backend.isProxy ? path.replace(/^\/proxy(?=\/(health|metrics)$)/, "") : path;
-    const handler = this.#handlerOf(own, request);
+    const handler = this.#handlerOf(own, request, further);
     if (handler === null) return null;
     return request.method === "GET" ? handler() : methodNotAllowed("GET");
   }
 
-  #handlerOf(path: string, request: Request): (() => Promise<Response> | Response) | null {
+  #handlerOf(
+    path: string,
+    request: Request,
+    further: NamedChecks,
+  ): (() => Promise<Response> | Response) | null {
     if (path === "/version") return versionResponse;
     if (path === "/health") return () => this.#health(request);
     if (path === "/metrics") return () => this.#metricsResponse();
-    return this.#checks.handlerOf(path, request);
+    return this.#checks.handlerOf(path, request, further);
   }
 
   async #health(request: Request): Promise<Response> {
@@ -151,8 +162,11 @@ async function readCheck(
 /** A health check. Returns the problem, or null if there is none. */
 type Check = () => string | null | Promise<string | null>;
 
-/** The checks of each probe, in the order of reporting. */
-type Checks = Readonly<Record<string, Readonly<Record<string, Check>>>>;
+/** Checks by their names, in the order of reporting. */
+export type NamedChecks = Readonly<Record<string, Check>>;
+
+/** The checks of each probe. */
+type Checks = Readonly<Record<string, NamedChecks>>;
 
 const CHECKS_TEXT: HeadersInit = { ...TEXT, "x-content-type-options": "nosniff" };
 
@@ -196,8 +210,14 @@ class HealthChecks {
   }
 
   /** The handler of a probe or of one of its checks below it, or null for any other path. */
-  handlerOf(path: string, request: Request): (() => Promise<Response>) | null {
-    for (const [probe, checks] of Object.entries(this.#checks)) {
+  handlerOf(
+    path: string,
+    request: Request,
+    further: NamedChecks,
+  ): (() => Promise<Response>) | null {
+    for (const [probe, own] of Object.entries(this.#checks)) {
+      if (!path.startsWith(probe)) continue;
+      const checks = probe === "/readyz" ? { ...own, ...further } : own;
       const name = path.slice(probe.length + 1);
       const isOneCheck = path.startsWith(`${probe}/`) && Object.hasOwn(checks, name);
       if (path !== probe && !isOneCheck) continue;
@@ -205,16 +225,21 @@ class HealthChecks {
       const names = isOneCheck
         ? [name]
         : Object.keys(checks).filter((each) => !query.has("exclude", each));
-      return () => this.#run(probe, names, query.has("verbose"));
+      return () => this.#run(probe, checks, names, query.has("verbose"));
     }
     return null;
   }
 
-  async #run(probe: string, names: readonly string[], isVerbose: boolean): Promise<Response> {
+  async #run(
+    probe: string,
+    checks: NamedChecks,
+    names: readonly string[],
+    isVerbose: boolean,
+  ): Promise<Response> {
     let report = "";
     let isHealthy = true;
     for (const name of names) {
-      const problem = await this.#checks[probe][name]();
+      const problem = await checks[name]();
       report += problem === null ? `[+]${name} ok\n` : `[-]${name} failed: ${problem}\n`;
       if (problem !== null) isHealthy = false;
       this.#record(probe.slice(1), name, problem === null);

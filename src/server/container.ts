@@ -13,6 +13,7 @@ const SECURE_ARGUMENTS: readonly string[] = [
 /** The arguments that start a member without either. */
 export const OPEN_ARGUMENTS: readonly string[] = [
   "serve",
+  "--allow-unauthenticated",
   "--data-dir=data",
   "--listen-client-urls=http://0.0.0.0:2379",
   "--advertise-client-urls=http://127.0.0.1:2379",

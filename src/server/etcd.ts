@@ -27,7 +27,11 @@ Go OS/Arch: ${process.platform}/${process.arch === "x64" ? "amd64" : "arm64"}`;
  * instead.
  */
 export async function etcd(args: readonly string[]): Promise<number> {
-  if (args[0] === "grpc-proxy" || args[0] === "gateway") return await kvorum(args);
+  // etcd's proxy serves every client that reaches it.
+  if (args[0] === "grpc-proxy") {
+    return await kvorum(args.toSpliced(1, 0, "--allow-unauthenticated=true"));
+  }
+  if (args[0] === "gateway") return await kvorum(args);
   if (args.some((arg) => /^--?version(=true)?$/.test(arg))) {
     // deno-lint-ignore no-console
     console.log(VERSION_TEXT);

@@ -1,16 +1,23 @@
 /** What `kvorum serve` exposes while it has no authentication. */
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { run } from "../../tools/release/npm_package.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
-import { isAllowed } from "../support/own_mounts.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
+import { canHaveOwnNetwork, OWN_NETWORK, SET_UP } from "./own_network.ts";
 
-/** The test's own network, in which this address does not count as loopback. */
-const OWN_NETWORK = ["unshare", "--user", "--map-root-user", "--net"];
-const SET_UP = "ip link set lo up && ip address add 192.0.2.1 dev lo";
-const ignore = lacks("curl", "etcdctl") || !await isAllowed(OWN_NETWORK, SET_UP);
+const ignore = lacks("curl", "etcdctl") || !await canHaveOwnNetwork();
+
+Deno.test("a listener beyond loopback is closed without authentication", { ignore }, async () => {
+  const cases = fileURLToPath(new URL("closed_listeners_cases.ts", import.meta.url));
+  const test = [Deno.execPath(), "test", "-A", "--no-check", cases];
+  const [command, ...args] = [...OWN_NETWORK, "sh", "-c", `${SET_UP} && exec "$@"`, "sh", ...test];
+  const env = { no_proxy: "*", NO_PROXY: "*", NO_COLOR: "1" };
+  const { success, stdout, stderr } = await new Deno.Command(command, { args, env }).output();
+  assert(success, [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join(""));
+});
 
 const CALLS = {
   HTTP: `curl -sf -d '{"key":"aw=="}' $1:2379/v3/kv/range`,
@@ -24,7 +31,7 @@ for (const [protocol, call] of Object.entries(CALLS)) {
     async () => {
       const script = `set -e; ${SET_UP}
       call() { ${call} >/dev/null; }
-      "$@" --storage=memory --listen-client-urls=http://0.0.0.0:2379 \
+      "$@" --storage=memory --allow-unauthenticated --listen-client-urls=http://0.0.0.0:2379 \
         --advertise-client-urls=http://192.0.2.1:2379 >log 2>&1 &
       trap 'kill $!; wait; grep -c "open access" log' EXIT
       until grep -q "serving client traffic" log; do kill -0 $!; sleep 0.1; done

@@ -30,7 +30,7 @@ export class MemberAccess {
 
   /** @param peers Serves the paths of peers, which present a secret instead of a login. */
   constructor(member: Member, services: HttpServiceSet, peers: Route, allowsAnyone: boolean) {
-    const status = authStatusOf(member);
+    const status = memberAuthStatus(member);
     const retry: FetchHandler = (request) => this.fetch(request);
     const dashboard = withSite((request) => Promise.resolve(notFound(routeOf(request))));
     this.inside = new ChannelServer(services);
@@ -64,7 +64,8 @@ export class MemberAccess {
   }
 }
 
-function authStatusOf(member: Member): AuthStatus {
+/** What a member knows of its cluster's authentication. */
+export function memberAuthStatus(member: Member): AuthStatus {
   return {
     get isEnabled() {
       return member.machine.auth.isEnabled;

@@ -6,7 +6,7 @@ import { remoteOf } from "../../base/remote.ts";
 const USERLESS_PATH = /\/((livez|readyz)(\/\w+)?|health|metrics|version|kvorum\/(peer|members))$/;
 const LOOPBACK_ADDRESS = /^((::ffff:)?127\.|::1$)/;
 
-/** Whether an address is known, and belongs to another machine. */
+/** Whether an IP address is known, and is not a loopback address. */
 export function isOutside(address: string): boolean {
   return address !== "" && !LOOPBACK_ADDRESS.test(address);
 }

@@ -117,7 +117,7 @@ export class ReadReplicaServer {
     const { origins, allowsAnyone } = access;
     const backend = readReplicaBackend(replicator, transport, (error) => replicator.report(error));
     const callers = backend.logins;
-    const status = authStatusOf(callers);
+    const status = replicaAuthStatus(callers);
     const retry: FetchHandler = (request) => outside.fetch(request);
     const served = allowsAnyone ? backend : withoutAnonymousAccess(status, backend);
     const outside: ServingStack<HttpServiceSet> = new ServingStack(served, [
@@ -142,7 +142,8 @@ export class ReadReplicaServer {
   }
 }
 
-function authStatusOf(callers: Callers): AuthStatus {
+/** What a read replica knows of its cluster's authentication. */
+export function replicaAuthStatus(callers: Callers): AuthStatus {
   return {
     get isEnabled() {
       return callers.isKnown && callers.isEnabled;

@@ -47,7 +47,7 @@ export class OutsideAccess {
   ) {
     const { clock, machine: { auth } } = log;
     const dashboard = host.dashboard((request) => Promise.resolve(notFound(routeOf(request))));
-    const status = authStatusOf(log);
+    const status = storeAuthStatus(log);
     const served = allowUnauthenticated ? services : withoutAnonymousAccess(status, services);
     const retry: FetchHandler = (request) => this.stack.fetch(request);
     this.stack = new ServingStack(served, [
@@ -79,7 +79,8 @@ function onFirstUse(protocol: Protocol<HttpServiceSet>): Protocol<HttpServiceSet
     (route ??= protocol(services, sockets))(path, request);
 }
 
-function authStatusOf(log: SharedLog): AuthStatus {
+/** What an instance knows of its store's authentication. */
+export function storeAuthStatus(log: SharedLog): AuthStatus {
   return {
     get isEnabled() {
       return log.machine.auth.isEnabled;

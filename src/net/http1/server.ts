@@ -44,10 +44,19 @@ export class Http1Server {
     this.#options = { handler, clock, onError };
   }
 
-  /** Serves a connection until it closes. `first` holds bytes that were already read from it. */
-  async take(socket: Socket, first: Uint8Array): Promise<void> {
+  /**
+   * Serves a connection until it closes.
+   *
+   * @param first The bytes that were already read from it.
+   * @param handler Replaces the server's handler for this connection.
+   */
+  async take(
+    socket: Socket,
+    first: Uint8Array,
+    handler: PortHandler = this.#options.handler,
+  ): Promise<void> {
     const { clock } = this.#options;
-    const connection = new Http1Connection(socket, first, this.#options);
+    const connection = new Http1Connection(socket, first, { ...this.#options, handler });
     this.#connections.add(connection);
     this.#check ??= clock.every(CHECK_MS, () => {
       for (const each of this.#connections) each.check(clock.nowMs());

@@ -10,7 +10,7 @@ import {
 import type { Http2Limits } from "../../net/http2/limits.ts";
 import { CommandError } from "../../base/command_error.ts";
 import type { FlagValues } from "./flags.ts";
-import { ETCD, ETCD_URLS, type ServeFlag } from "./serve_flag.ts";
+import { ETCD, ETCD_URLS, OWN, type ServeFlag } from "./serve_flag.ts";
 import { defaultHost, isWildcard, parseListenUrl, parseUrls } from "./listen_url.ts";
 import { LOGIN_FLAGS, type LoginSettings, parseLogins } from "./login_flags.ts";
 import { parseTrustedProxies, TRUSTED_PROXIES_FLAG } from "./trusted_proxies_flag.ts";
@@ -49,6 +49,13 @@ export const HTTP2_FLAGS: readonly ServeFlag[] = [
     { zero: TIMER_MS_MAX },
   ),
 ];
+
+/** The flag that opens the listeners beyond loopback. */
+export const ALLOW_UNAUTHENTICATED_FLAG: ServeFlag = OWN.boolean(
+  "allow-unauthenticated",
+  "Serve clients on addresses other than loopback while authentication is disabled. Any client " +
+    "that reaches them can then read and change every key.",
+);
 
 /** The flags of the client ports. */
 export const CLIENT_PORT_FLAGS: readonly ServeFlag[] = [
@@ -105,6 +112,7 @@ export interface ClientPortSettings {
   /** The URLs that serve only HTTP; empty if the client URLs serve everything. */
   readonly listenHttpUrls: readonly string[];
   readonly listenMetricsUrls: readonly string[];
+  readonly allowsUnauthenticated: boolean;
   /** The limits of one HTTP/2 connection. */
   readonly http2: Partial<Http2Limits>;
   readonly trustedProxies: TrustedProxies | null;
@@ -129,6 +137,7 @@ export function parseClientPort(flags: FlagValues): ClientPortSettings {
     advertiseUrls: advertisedUrls(flags, listenUrls),
     listenHttpUrls: urls("listen-client-http-urls"),
     listenMetricsUrls: urls("listen-metrics-urls"),
+    allowsUnauthenticated: flags.boolean(ALLOW_UNAUTHENTICATED_FLAG.name),
     http2: {
       ...parseHttp2(flags),
       messageBytesMax: flags.number("max-request-bytes") + REQUEST_OVERHEAD_BYTES,

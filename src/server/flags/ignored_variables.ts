@@ -28,14 +28,13 @@ export function refuseIgnoredVariables(
   specs: readonly FlagSpec[],
   isSupplied: (flag: FlagSpec) => boolean,
   isSet: (variable: string) => boolean,
-  advice: Readonly<Record<string, string>> = ADVICE,
 ): void {
   const candidates = specs.filter(({ guard }) => guard)
     .flatMap((flag) => variablesLike(flag).map((variable) => ({ flag, variable })));
   for (const [variable, uses] of Map.groupBy(candidates, ({ variable }) => variable)) {
     if (!isSet(variable) || uses.some(({ flag }) => isSupplied(flag))) continue;
     const { name } = uses[0].flag;
-    const remedy = advice[name] ?? `pass --${name}`;
+    const remedy = ADVICE[name] ?? `pass --${name}`;
     throw new CommandError(`${variable} is not a setting of this command: ${remedy}, or unset it`);
   }
 }

@@ -9,6 +9,10 @@ import { notifyReady } from "../runtime/service_manager.ts";
 import type { ClientPorts } from "./ports/client_ports.ts";
 import { PIN_TOO_LOW } from "../flags/level_flag.ts";
 import { openAccessWarning } from "../../host/membership/open_access.ts";
+import { withoutRepeats } from "../../host/membership/problem_reports.ts";
+import { enableAuthentication, type PasswordHost } from "../../host/membership/root_password.ts";
+import { PLATFORM_CLOCK } from "../../platform/clock.ts";
+import { ROOT_PASSWORD_VERSION_FLAG } from "../flags/root_password_flag.ts";
 
 /** Logs warnings about the flags. */
 export function logNotes(logger: Logger, notes: readonly FlagNote[]): void {
@@ -38,6 +42,27 @@ export async function untilShutdown(
 }
 
 /**
+ * Enables authentication if `--auth-root-password-file` is given. Returns false if the backend
+ * stopped, or `signal` aborted, first.
+ */
+export async function applyPasswordFlag(
+  backend: PasswordHost,
+  options: ServeOptions,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (options.rootPassword === null) return true;
+  const setting = {
+    password: options.rootPassword,
+    version: options.rootPasswordVersion,
+    versionSetting: `--${ROOT_PASSWORD_VERSION_FLAG.name}`,
+    firstValueReplaces: options.backend === null,
+  };
+  const log = (error: string) => logger.log("warn", "server/auth", "root password", { error });
+  return await enableAuthentication(backend, setting, withoutRepeats(PLATFORM_CLOCK, log), signal);
+}
+
+/**
  * Waits until the backend is ready, runs `prepare`, then opens the client ports. Returns false if
  * the backend stopped first.
  */
@@ -58,9 +83,8 @@ export async function openWhenReady(
     clients.watchOutsideClients((address) => {
       if (backend.machine.auth.isEnabled) return;
       clients.watchOutsideClients(null);
-      const advice = options.backend ? "Run kvorum auth enable" : "Set --auth-root-password-file";
       logger.log("warn", "server/auth", "open access", {
-        error: openAccessWarning(address, advice),
+        error: openAccessWarning(address, "Set --auth-root-password-file"),
       });
     });
   }

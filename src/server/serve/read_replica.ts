@@ -7,6 +7,7 @@ import { startEndpointSync } from "../../client/transport/endpoint_sync.ts";
 import {
   connectionsMetric,
   readReplicaBackend,
+  replicaAuthStatus,
 } from "../../host/read_replica/read_replica_server.ts";
 import {
   CachedReplicator,
@@ -23,6 +24,13 @@ import { LogOutputs } from "./monitoring/log_outputs.ts";
 import { auditFailureLog, loggedConnectionLimit } from "./monitoring/log_events.ts";
 import { internalErrorLog, portHandlers } from "./ports/client_handler.ts";
 import { ClientPorts } from "./ports/client_ports.ts";
+import {
+  type ListenerGate,
+  listenerGate,
+  logRefusals,
+  REPLICA_REFUSAL,
+} from "./ports/closed_listeners.ts";
+import type { Callers } from "../../host/read_replica/callers.ts";
 import { parseReadReplicaFlags, type ReadReplicaFlags } from "./read_replica_flags.ts";
 import { makeMissingCertificate } from "../../net/tls/certificate.ts";
 
@@ -73,13 +81,15 @@ export async function replica(
     const backend = readReplicaBackend(replicator, cluster.transport, internalErrorLog(logger));
     const source = { clock: replicator.clock, machine: { auth: backend.logins } };
     const served = audit ? auditedBackend(backend, new Audit(source, audit.write)) : backend;
-    const handlers = portHandlers(served, options.pages, signal);
-    backend.metrics.add(connectionsMetric(handlers.sockets));
+    const gate = ports.needsGate(options) ? gateOf(backend.logins) : null;
+    const handlers = portHandlers(served, options.pages, signal, { gate });
+    backend.metrics.add(connectionsMetric(...handlers.sockets));
     ports.serve(handlers);
     ports.open();
     for (const address of listenUrls) {
       logger.log("info", SOURCE, "serving client traffic", { address });
     }
+    if (gate !== null) logRefusals(gate, ports.exposedUrls, logger, backend.logins.isKnown);
     if (!signal.aborted) await once(signal, "abort");
     logger.log("info", SOURCE, "stopping");
   } finally {
@@ -87,6 +97,17 @@ export async function replica(
     await cached.close();
   }
   return 0;
+}
+
+function gateOf(callers: Callers): ListenerGate {
+  const observe = (listener: () => void) => {
+    const { onChange } = callers;
+    callers.onChange = () => {
+      onChange();
+      listener();
+    };
+  };
+  return listenerGate(replicaAuthStatus(callers), observe, REPLICA_REFUSAL);
 }
 
 /**

@@ -5,11 +5,12 @@ import { endpointOf, tlsOf, webSocketsOf } from "../cli/connection/endpoint.ts";
 import { AUDIT_FLAGS, type AuditSettings, parseAudit } from "../flags/audit_flags.ts";
 import { BROWSER_FLAGS, type PageSettings, parsePages } from "../flags/browser_flags.ts";
 import { parseTrustedProxies, TRUSTED_PROXIES_FLAG } from "../flags/trusted_proxies_flag.ts";
-import { HTTP2_FLAGS, parseHttp2 } from "../flags/client_port_flags.ts";
+import { ALLOW_UNAUTHENTICATED_FLAG, HTTP2_FLAGS, parseHttp2 } from "../flags/client_port_flags.ts";
 import { CommandError } from "../../base/command_error.ts";
 import {
   booleanFlag,
   durationFlag,
+  environmentName,
   type FlagSpec,
   type FlagValues,
   parseFlags,
@@ -66,6 +67,7 @@ export const REPLICA_FLAGS: readonly FlagSpec[] = [
     "Do not verify the endpoints' TLS certificates. For tests only.",
   ),
   ...LOG_FLAGS.filter(({ name }) => name !== "log-outputs"),
+  ALLOW_UNAUTHENTICATED_FLAG,
   TRUSTED_PROXIES_FLAG,
   ...HTTP2_FLAGS,
   ...BROWSER_FLAGS.filter(({ name }) => name !== "dashboard"),
@@ -80,6 +82,7 @@ export interface ReadReplicaFlags {
   readonly syncIntervalMs: number;
   readonly listenUrls: readonly string[];
   readonly listenMetricsUrls: readonly string[];
+  readonly allowsUnauthenticated: boolean;
   readonly select: readonly KeyRange[];
   /** Empty if the keys are kept only in memory. */
   readonly dataDir: string;
@@ -134,6 +137,7 @@ export async function parseReadReplicaFlags(
     syncIntervalMs: flags.durationMs("endpoints-auto-sync-interval"),
     listenUrls,
     listenMetricsUrls,
+    allowsUnauthenticated: flags.boolean(ALLOW_UNAUTHENTICATED_FLAG.name),
     select: partsOf(flags.get("select")).map((prefix) => ({ prefix })),
     dataDir,
     connecting: {
@@ -168,7 +172,13 @@ function readFlags(
     if (value === "") throw new CommandError(`${variable} is empty: give it a value, or unset it`);
     return value === undefined ? [] : [`--${name}=${value}`];
   });
-  const flags = parseFlags(specs, [...inherited, ...args]);
+  // One variable opens members and replicas alike. The other `ETCD_*` variables describe a member.
+  const opening = environmentName(ALLOW_UNAUTHENTICATED_FLAG.name);
+  const flags = parseFlags(
+    specs,
+    [...inherited, ...args],
+    (name) => name === opening ? environment(name) : undefined,
+  );
   refuseIgnoredVariables(
     REPLICA_FLAGS,
     ({ name }) => flags.isGiven(name),

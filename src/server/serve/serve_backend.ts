@@ -20,13 +20,21 @@ import { spoolOf } from "../flags/backend_target.ts";
 import { reasonOf } from "../../base/command_error.ts";
 import { hostsOf } from "../flags/listen_url.ts";
 import type { ServeOptions } from "../flags/serve_flags.ts";
-import { logNotes, notifyServiceManager, openWhenReady, untilShutdown } from "./lifecycle.ts";
+import {
+  applyPasswordFlag,
+  logNotes,
+  notifyServiceManager,
+  openWhenReady,
+  untilShutdown,
+} from "./lifecycle.ts";
 import { AuditLog } from "./monitoring/audit_log.ts";
 import type { Logger } from "./monitoring/log.ts";
 import { auditFailureLog, loggedConnectionLimit } from "./monitoring/log_events.ts";
 import { ServerMetrics } from "./monitoring/metrics.ts";
 import { clientHandlers } from "./ports/client_handler.ts";
 import { ClientPorts } from "./ports/client_ports.ts";
+import { listenerGate, logRefusals } from "./ports/closed_listeners.ts";
+import { storeAuthStatus } from "../../host/serverless/outside_access.ts";
 import { tokenMaker } from "./ports/json_web_tokens.ts";
 import { RUNTIME_TITLE } from "../runtime/runtime.ts";
 import { SERVER_CLOCK } from "./server_clock.ts";
@@ -72,6 +80,9 @@ export async function serveBackend(
   const clients = resources.use(await ClientPorts.bind(options, logger, connections));
   const log = resources.use(await openLog(options, backend, logger, resources, signal, machine));
   if (log === null) return 0;
+  if (!await applyPasswordFlag(log, options, logger, signal)) {
+    return await untilShutdown(log, signal) === undefined ? 0 : 1;
+  }
   const metrics = new ServerMetrics(connections);
   metrics.follow(log);
   const streams = new AbortController();
@@ -79,12 +90,16 @@ export async function serveBackend(
   const isLocal = backend.kind === "sqlite" || backend.kind === "file";
   const data = isLocal ? { path: backend.location, spoolPath: spoolOf(backend) } : null;
   await using backups = serverBackups(options.backup, log, data, logger, metrics.metrics);
+  const gate = clients.needsGate(clientPort)
+    ? listenerGate(storeAuthStatus(log), (listener) => log.machine.auth.observe(listener))
+    : null;
   const opened = openWhenReady(clients, log, options, logger, () => {
     clients.serve(
-      clientHandlers(log, options, logger, metrics.metrics, streams.signal, audit, tokens, {
+      clientHandlers(log, options, logger, metrics.metrics, streams.signal, audit, tokens, gate, {
         ...backups && { backups: backups.monitor },
       }),
     );
+    if (gate !== null) logRefusals(gate, clients.exposedUrls, logger);
   });
   await opened;
   backups?.start(opened);

@@ -1,5 +1,5 @@
 /** Members and read replicas serve no outside client while authentication is disabled. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { authDisable, authEnable, connect, KvorumError, portChannel, Users } from "../../../mod.ts";
 import { InProcessMember } from "../../../src/host/embedded/mod.ts";
 import { ReadReplica } from "../../../src/host/read_replica/mod.ts";
@@ -81,6 +81,29 @@ for (const [name, start] of Object.entries(SERVERS)) {
     await until(async () => await statusOf(server, "/v3/kv/range") === 403);
     await assertRejects(() => stranger.get("k", { deadlineMs: 300 }), KvorumError);
     assertEquals((await own.get("k"))?.text(), "v");
+  });
+
+  Deno.test(`a ${name} ends an outside stream when authentication is disabled`, async () => {
+    using _hashes = cheapHashes();
+    await using resources = new AsyncDisposableStack();
+    const { member, server } = await start(resources, {});
+    await using own = member.connect();
+    await enableAuthentication(own);
+    const post = (path, body, headers = {}) =>
+      server.fetch(new Request(`http://localhost/v3/${path}`, { method: "POST", body, headers }));
+    const login = JSON.stringify({ name: ROOT.user, password: ROOT.password });
+    const { token } = await (await post("auth/authenticate", login)).json();
+    const watch = await post("watch", '{"create_request":{"key":"aw=="}}', {
+      authorization: token,
+    });
+    const lines = watch.body.pipeThrough(new TextDecoderStream()).getReader();
+    assertStringIncludes((await lines.read()).value, "created");
+
+    await authDisable(own);
+    await until(async () => await statusOf(server, "/v3/kv/range") === 403);
+    await own.put("k", "v");
+    assertStringIncludes((await lines.read()).value, "authentication is disabled");
+    await lines.cancel();
   });
 }
 

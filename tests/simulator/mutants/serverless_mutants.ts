@@ -250,8 +250,8 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a sleeping instance serves an anonymous client with full access",
     file: "api/auth/closed_access.ts",
-    search: "if (status.isEnabled) return caller;",
-    replace: "return caller;",
+    search: "Promise.reject(status.refusal())",
+    replace: "one.serve(request, context, encoded)",
     caughtBy: [
       "backend/serverless/sleeping_test.ts",
       "an instance that has slept applies changes to authentication first",

@@ -5,7 +5,7 @@ import { type BytesLookup, ORIGIN_DENIED, rejectOrigin } from "../../../api/cors
 import type { PortHandler } from "../../../net/http1/port_handler.ts";
 import * as ChannelCode from "../../../proto/multiplex/channel_code.ts";
 import { isWebSocketUpgrade } from "../../../net/websocket/handshake.ts";
-import { acceptWebSocket } from "../../../net/websocket/upgrade.ts";
+import { closeSocket } from "./starting.ts";
 
 /**
  * Restricts the fast path to requests without an origin, on a port without a host allow list. All
@@ -43,10 +43,5 @@ export function forHosts(hosts: readonly string[], handler: PortHandler): PortHa
  */
 export function rejectPage(request: Request): Response {
   if (!isWebSocketUpgrade(request)) return rejectOrigin(request);
-  // A browser fails the connection unless the server selects one of the offered subprotocols.
-  const protocol = request.headers.get("sec-websocket-protocol")?.split(",")[0].trim();
-  const { channel, response } = acceptWebSocket(request, { protocol });
-  channel.start({ onOpen: () => {}, onMessage: () => {}, onClose: () => {} });
-  channel.close(ChannelCode.Forbidden, ORIGIN_DENIED);
-  return response;
+  return closeSocket(request, ChannelCode.Forbidden, ORIGIN_DENIED);
 }

@@ -2,12 +2,9 @@ import { createSha256 } from "../../../platform/hashes.ts";
 import { Audit } from "../../../api/audit.ts";
 import { BodyIntake } from "../../../api/gateway/body_intake.ts";
 import { createGrpcHandlers, type GrpcLookup } from "../../../api/grpc/handlers.ts";
-import {
-  dataRoutes,
-  probeRoutes,
-  socketRoutes,
-  type Upgrade,
-} from "../../../api/http_protocols.ts";
+import { withoutAnonymousAccess } from "../../../api/auth/closed_access.ts";
+import { Probes } from "../../../api/probes.ts";
+import { dataRoutes, socketRoutes, type Upgrade } from "../../../api/http_protocols.ts";
 import { CallMeter, type SlowCallLog } from "../../../api/metrics/metered_calls.ts";
 import { KvConnectMeter } from "../../../api/metrics/metered_kv_connect.ts";
 import { counterOf, type Metrics } from "../../../api/metrics/metric.ts";
@@ -38,22 +35,41 @@ import type { Traffic } from "../../../net/sockets/counted_socket.ts";
 import { isWebSocketUpgrade } from "../../../net/websocket/handshake.ts";
 import { acceptWebSocket } from "../../../net/websocket/upgrade.ts";
 import { memberOrigins } from "../../../api/cors/member_origins.ts";
+import { accessChecks, behindGate, type ListenerGate } from "./closed_listeners.ts";
 import { withDashboard } from "./dashboard.ts";
 import { respondNotReady } from "./starting.ts";
 
-/** The handlers behind a process's client ports. */
-export interface AllHandlers {
+/** The handlers behind a listener. */
+export interface ListenerHandlers {
   readonly grpc: GrpcLookup;
   /** A faster path than `fetch` for some HTTP/2 requests. */
   readonly bytes: BytesLookup;
   readonly fetch: FetchHandler;
-  readonly sockets: ChannelServer;
   /** Also served on the metrics port. */
   readonly probes: Route;
+}
+
+/** The handlers behind a process's client ports. */
+export interface AllHandlers {
+  /** Serves clients whether or not authentication is enabled. */
+  readonly open: ListenerHandlers;
+  /** Replaces `open` on exposed listeners. Null without a gate. */
+  readonly gated: ListenerHandlers | null;
+  readonly sockets: readonly ChannelServer[];
   /** The allowed origins and hosts. */
   readonly pages: OriginRules;
   /** The client ports add the bytes of all protocols to this. */
   readonly traffic: Traffic;
+}
+
+/** What differs between the servers that use {@linkcode portHandlers}. */
+interface PortOptions {
+  /** Null if every listener is open. */
+  readonly gate: ListenerGate | null;
+  readonly slow?: SlowCallLog;
+  readonly bytes?: BytesLookup;
+  /** Adds the dashboard's files to a handler. */
+  readonly dashboard?: (rest: FetchHandler) => FetchHandler;
 }
 
 /** Serves a backend over every protocol. Streams end when `signal` aborts. */
@@ -61,7 +77,7 @@ export function portHandlers(
   backend: HttpServiceSet,
   pages: OriginRules,
   signal: AbortSignal,
-  { slow, bytes = () => null }: { slow?: SlowCallLog; bytes?: BytesLookup } = {},
+  { gate, slow, bytes = () => null, dashboard = (rest) => rest }: PortOptions,
 ): AllHandlers {
   const meter = new CallMeter(backend.metrics, backend.host.clock, slow);
   const kvMeter = new KvConnectMeter(meter);
@@ -75,22 +91,42 @@ export function portHandlers(
       )
     ),
   );
-  const served = meter.counted(backend.served);
   const kvConnect = kvMeter.routes(backend.kvConnect);
   const frameBytesMax = frameBytesMaxFor(backend.intake.messageBytesMax - REQUEST_OVERHEAD_BYTES);
-  const probes = probeRoutes(backend);
-  const stack = new ServingStack({ ...backend, served, kvConnect }, [
-    dataRoutes,
-    socketRoutes(portUpgrade(frameBytesMax)),
-    () => probes,
-    () => (path) => path === DEBUG_VARS_PATH ? debugVars() : null,
-  ], { frameBytesMax });
-  signal.addEventListener("abort", () => stack.leave(), { once: true });
-  if (signal.aborted) stack.leave();
-  const services = { ...backend, served: meter.timed(backend.served) };
-  const grpc = createGrpcHandlers({ ...backend, services });
-  const { fetch, sockets } = stack;
-  return { grpc, bytes: kvMeter.bytes(bytes), fetch, sockets, probes, pages, traffic };
+  const upgrade = portUpgrade(frameBytesMax);
+  const prober = new Probes(backend.health, backend.host.clock, backend.metrics);
+  const handlersOf = (calls: HttpServiceSet, probes: Route) => {
+    const stack = new ServingStack({ ...calls, served: meter.counted(calls.served), kvConnect }, [
+      dataRoutes,
+      socketRoutes(upgrade),
+      () => probes,
+      () => (path) => path === DEBUG_VARS_PATH ? debugVars() : null,
+    ], { frameBytesMax });
+    signal.addEventListener("abort", () => stack.leave(), { once: true });
+    if (signal.aborted) stack.leave();
+    const services = { ...calls, served: meter.timed(calls.served) };
+    const grpc = createGrpcHandlers({ ...calls, services });
+    const { fetch, sockets } = stack;
+    return { grpc, bytes: kvMeter.bytes(bytes), fetch: dashboard(fetch), probes, sockets };
+  };
+  const open = handlersOf(backend, (path, request) => prober.respond(path, request));
+  if (gate === null) return { open, gated: null, sockets: [open.sockets], pages, traffic };
+  const checks = accessChecks(gate);
+  const exposed = handlersOf(
+    withoutAnonymousAccess(gate.status, backend),
+    (path, request) => prober.respond(path, request, checks),
+  );
+  const sockets = [open.sockets, exposed.sockets];
+  return { open, gated: behindGate(gate, exposed), sockets, pages, traffic };
+}
+
+/** Changes the handlers of all listeners in the same way. */
+export function mapHandlers(
+  handlers: AllHandlers,
+  change: (listener: ListenerHandlers) => ListenerHandlers,
+): AllHandlers {
+  const { open, gated } = handlers;
+  return { ...handlers, open: change(open), gated: gated && change(gated) };
 }
 
 /** Serves a member. Streams end when `signal` aborts. */
@@ -102,6 +138,7 @@ export function clientHandlers(
   signal: AbortSignal,
   audit: AuditLog | null,
   tokens: Tokens,
+  gate: ListenerGate | null,
   health: Partial<Pick<ServiceOptions, "problems" | "backups">> = {},
 ): AllHandlers {
   const { dashboardDir, clientPort, secure } = options;
@@ -130,27 +167,29 @@ export function clientHandlers(
   // Without a dashboard, the members serve no pages.
   const pages = dashboardDir === null ? options.pages : { ...options.pages, isOurs };
   const handlers = portHandlers(services, pages, signal, {
+    gate,
     slow: slowCallLog(logger, clientPort.slowRequestMs),
     bytes: (head) => services.kvConnect.handlerOf(head),
+    dashboard: (rest) => dashboardDir === null ? rest : withDashboard(rest, dashboardDir),
   });
-  let { fetch } = handlers;
-  if (dashboardDir !== null) fetch = withDashboard(fetch, dashboardDir);
-  if (secure !== null && backend instanceof Member) {
-    fetch = admitInvited(fetch, new SecureFolder(secure.dir), backend, services);
-  }
-  return { ...handlers, fetch };
+  if (secure === null || !(backend instanceof Member)) return handlers;
+  const folder = new SecureFolder(secure.dir);
+  return mapHandlers(handlers, (listener) => ({
+    ...listener,
+    fetch: admitInvited(listener.fetch, folder, backend, services),
+  }));
 }
 
 /** The same handlers, serving only the probes. */
 export function withoutCalls(handlers: AllHandlers): AllHandlers {
-  return {
-    ...handlers,
+  return mapHandlers(handlers, ({ probes }) => ({
     grpc: () => null,
     bytes: () => null,
+    probes,
     fetch: async (request) =>
-      await handlers.probes(pathOf(request.url), request) ??
+      await probes(pathOf(request.url), request) ??
         respondNotReady(request, "there is no leader yet"),
-  };
+  }));
 }
 
 /**

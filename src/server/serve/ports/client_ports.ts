@@ -10,8 +10,8 @@ import { pathOf } from "../../../api/request_url.ts";
 import { guardCalls, guardPages } from "../../../api/cors/origin_guard.ts";
 import { OriginPolicy } from "../../../api/cors/origin_policy.ts";
 import type { Http2Event } from "../../../net/http2/error_code.ts";
-import type { AllHandlers } from "./client_handler.ts";
-import { HttpPort, respondWhileStarting } from "./http_port.ts";
+import { type AllHandlers, type ListenerHandlers, mapHandlers } from "./client_handler.ts";
+import { type BoundUrl, HttpPort, type PortHandlers, respondWhileStarting } from "./http_port.ts";
 import type { ConnectionLimit } from "../../../net/sockets/connection_limit.ts";
 import { forHosts, rejectPage, withoutOrigin } from "./client_access.ts";
 import type { Logger } from "../monitoring/log.ts";
@@ -33,6 +33,7 @@ export class ClientPorts implements AsyncDisposable {
   readonly #metrics: HttpPort;
   readonly #isSplit: boolean;
   #onOutsideClient: ((address: string) => void) | null = null;
+  #hasGate = false;
   #closing: Promise<unknown> | null = null;
 
   private constructor(main: HttpPort, http: HttpPort, metrics: HttpPort, isSplit: boolean) {
@@ -80,28 +81,43 @@ export class ClientPorts implements AsyncDisposable {
     return new ClientPorts(main, http, metrics, isSplit);
   }
 
+  get #clientUrls(): readonly BoundUrl[] {
+    return [...this.#main.urls, ...this.#http.urls];
+  }
+
+  /** The client URLs that other machines can use without a client certificate. */
+  get exposedUrls(): readonly string[] {
+    return this.#clientUrls.filter(({ isExposed }) => isExposed).map(({ url }) => url);
+  }
+
+  /** Whether any listener must refuse clients while authentication is disabled. */
+  needsGate({ allowsUnauthenticated }: { readonly allowsUnauthenticated: boolean }): boolean {
+    return !allowsUnauthenticated && this.exposedUrls.length > 0;
+  }
+
   /** Installs the handlers, behind the origin and host checks. */
-  serve({ grpc, bytes, fetch, probes, pages: rules, traffic }: AllHandlers): void {
+  serve({ open, gated, pages: rules, traffic }: AllHandlers): void {
     this.#main.traffic = this.#http.traffic = traffic;
+    this.#hasGate = gated !== null;
     const pages = new OriginPolicy(rules);
     const { hosts = [] } = rules;
     const guarded = (handler: FetchHandler) => guardPages(handler, pages, rejectPage);
     const nothing = (request: Request) => Promise.resolve(notFound(pathOf(request.url)));
-    const served = forHosts(
-      hosts,
-      guarded((request) => {
-        const address = this.#onOutsideClient && outsideAddress(request);
-        if (address !== null) this.#onOutsideClient?.(address);
-        return fetch(request);
-      }),
-    );
-    const fastPath = withoutOrigin(hosts, bytes);
-    this.#main.serve({
-      grpc: guardCalls(grpc, pages),
-      ...(this.#isSplit ? {} : { bytes: fastPath }),
-      fetch: this.#isSplit ? guarded(nothing) : served,
+    const httpOf = ({ bytes, fetch }: ListenerHandlers): PortHandlers => ({
+      grpc: () => null,
+      bytes: withoutOrigin(hosts, bytes),
+      fetch: forHosts(hosts, guarded(fetch)),
     });
-    this.#http.serve({ grpc: () => null, bytes: fastPath, fetch: served });
+    const mainOf = (handlers: ListenerHandlers): PortHandlers => ({
+      ...this.#isSplit ? { fetch: guarded(nothing) } : httpOf(handlers),
+      grpc: guardCalls(handlers.grpc, pages),
+    });
+    const watched = { ...open, fetch: this.#reportingOutsideClients(open.fetch) };
+    const exposed = gated ?? watched;
+    this.#main.serve(mainOf(watched), mainOf(exposed));
+    this.#http.serve(httpOf(watched), httpOf(exposed));
+    // The metrics port speaks for the whole server, which is ready if any listener serves clients.
+    const { probes } = this.#clientUrls.every(({ isExposed }) => isExposed) ? exposed : open;
     const probe = guarded(async (request) => {
       const path = pathOf(request.url);
       return await probes(path, request) ?? notFound(path);
@@ -109,22 +125,35 @@ export class ClientPorts implements AsyncDisposable {
     this.#metrics.serve({ grpc: () => null, fetch: probe });
   }
 
+  #reportingOutsideClients(fetch: FetchHandler): FetchHandler {
+    return (request) => {
+      const address = this.#onOutsideClient && outsideAddress(request);
+      if (address !== null) this.#onOutsideClient?.(address);
+      return fetch(request);
+    };
+  }
+
   /** Serves the metrics, which an operator needs most while a member cannot start serving. */
   serveMetrics(handlers: AllHandlers): void {
     const fetch = async (request: Request) => {
       const path = pathOf(request.url);
-      const metrics = path === "/metrics" ? await handlers.probes(path, request) : null;
+      const metrics = path === "/metrics" ? await handlers.open.probes(path, request) : null;
       return metrics ?? await respondWhileStarting(request);
     };
     const probes = (_path: string, request: Request) => fetch(request);
-    this.serve({ ...handlers, grpc: () => null, bytes: () => null, fetch, probes });
+    this.serve(
+      mapHandlers(handlers, () => ({ grpc: () => null, bytes: () => null, fetch, probes })),
+    );
   }
 
-  /** Reports each request of a client on another machine, except probes. Null ends the reports. */
+  /**
+   * Reports each request of a client on another machine, except probes and those that a gate
+   * checks. Null ends the reports.
+   */
   watchOutsideClients(listener: ((address: string) => void) | null): void {
     this.#onOutsideClient = listener;
     this.#main.onGrpcCall = listener && ((path, address) => {
-      if (isOutside(address) && !path.startsWith("/grpc.")) listener(address);
+      if (!this.#hasGate && isOutside(address) && !path.startsWith("/grpc.")) listener(address);
     });
   }
 

@@ -36,6 +36,7 @@ import { CountedSocket, type Traffic } from "../../../net/sockets/counted_socket
 import { SocketPipe } from "../../../net/sockets/socket_pipe.ts";
 import type { TlsFiles } from "../../../net/tls/settings.ts";
 import { type TlsHandlers, TlsListener } from "../../../net/tls/tls_listener.ts";
+import { isOutside } from "../../../host/membership/open_access.ts";
 import { respondNotReady } from "./starting.ts";
 import { listenPrivately } from "../../../net/sockets/unix_socket.ts";
 
@@ -62,6 +63,13 @@ export interface PortHandlers {
    */
   readonly bytes?: BytesLookup;
   readonly fetch: PortHandler;
+}
+
+/** A URL that a port listens on. */
+export interface BoundUrl {
+  readonly url: string;
+  /** Whether it accepts connections from other machines, without a client certificate. */
+  readonly isExposed: boolean;
 }
 
 /** Options of {@linkcode HttpPort}. */
@@ -106,6 +114,8 @@ export interface HttpPortOptions {
 export class HttpPort implements AsyncDisposable {
   /** Where the bytes of new connections are counted. */
   traffic: Traffic | null = null;
+  /** The URLs of the flag, once they are bound. */
+  readonly urls: BoundUrl[] = [];
   readonly #options: HttpPortOptions;
   readonly #count: ConnectionCount;
   readonly #http1: Http1Server | null;
@@ -124,6 +134,7 @@ export class HttpPort implements AsyncDisposable {
   /** Resumes each HTTP/2 client that waits for `open`; null once the port is open. */
   #waiting: Set<() => void> | null = new Set();
   #handlers: PortHandlers = { grpc: () => null, fetch: respondWhileStarting };
+  #exposedHandlers: PortHandlers = this.#handlers;
   #diverted: { readonly paths: readonly string[]; readonly fetch: PortHandler } | null = null;
   #isClosing = false;
   #cannotAccept = false;
@@ -149,38 +160,49 @@ export class HttpPort implements AsyncDisposable {
     urls: readonly string[],
     options: HttpPortOptions,
   ): Promise<HttpPort> {
-    const respond: PortHandler = (request, isSecure) => port.#fetch(request, isSecure);
+    const respond: PortHandler = (request, isSecure) => port.#fetch(request, isSecure, false);
     const http1 = options.protocols.includes("http/1.1")
       ? new Http1Server(respond, options.clock)
       : null;
     const port: HttpPort = new HttpPort(options, http1);
     const addresses = urls.map((url) => parseListenUrl(flag, url));
-    for (const { url, ...address } of addresses) {
+    for (const address of addresses) {
       try {
         await port.#listen(address, addresses.some((other) => isCounterpart(other, address)));
       } catch (error) {
         await port[Symbol.asyncDispose]();
         if (error instanceof CommandError) throw error;
-        throw new CommandError(`Cannot listen on ${url} (--${flag}): ${reasonOf(error)}`);
+        throw new CommandError(`Cannot listen on ${address.url} (--${flag}): ${reasonOf(error)}`);
       }
     }
     return port;
   }
 
   /** @param isShared Whether this address is listed with both `http` and `https`. */
-  async #listen(address: Address, isShared: boolean): Promise<void> {
+  async #listen(address: ListenUrl, isShared: boolean): Promise<void> {
     const { hostname: name, path } = address;
     // As in Go's net.Listen, prefer IPv4: if `localhost` meant ::1, clients of 127.0.0.1 would be
     // refused.
     const hostname = path === null ? (await lookup(name, { order: "ipv4first" })).address : "";
     await listenDualStack(hostname, (hostname) => this.#bind({ ...address, hostname }, isShared));
+    this.urls.push({ url: address.url, isExposed: this.#isExposed(hostname, address.isSecure) });
+  }
+
+  /**
+   * Safety: the listener's address decides, and never the client's. A proxy on this machine gives
+   * every client a loopback address.
+   *
+   * @param hostname The IP address of the listener, or "" for a Unix socket.
+   */
+  #isExposed(hostname: string, isSecure: boolean): boolean {
+    return isOutside(hostname) && !(isSecure && this.#options.tls?.requiresClientCert === true);
   }
 
   async #bind({ hostname, port, isSecure, path }: Address, isShared: boolean): Promise<void> {
     const { tls, onTlsEvent, protocols } = this.#options;
     const onFailure = (error: Error) => this.#noteAccept(error);
     if (isSecure && tls !== null) {
-      const onConnection = (socket: Socket) => this.#run(this.#serveConnection(socket));
+      const onConnection = (socket: Socket) => this.#run(this.#serveConnection(socket, hostname));
       const address = { hostname, port, protocols, takesPlain: isShared };
       const handlers = {
         ...onTlsEvent,
@@ -191,7 +213,10 @@ export class HttpPort implements AsyncDisposable {
       };
       this.#listeners.push(await TlsListener.listen(address, tls, handlers));
     } else if (!isShared) {
-      const handlers = { onConnection: (socket: Socket) => this.#accept(socket), onFailure };
+      const handlers = {
+        onConnection: (socket: Socket) => this.#accept(socket, hostname),
+        onFailure,
+      };
       this.#listeners.push(
         path === null
           ? await NETWORK.listen({ hostname, port }, handlers)
@@ -200,9 +225,17 @@ export class HttpPort implements AsyncDisposable {
     }
   }
 
-  /** Replaces the handlers. */
-  serve(handlers: PortHandlers): void {
+  /**
+   * Replaces the handlers.
+   * @param exposed Serves the connections to exposed URLs.
+   */
+  serve(handlers: PortHandlers, exposed: PortHandlers = handlers): void {
     this.#handlers = handlers;
+    this.#exposedHandlers = exposed;
+  }
+
+  #handlersOf(isExposed: boolean): PortHandlers {
+    return isExposed ? this.#exposedHandlers : this.#handlers;
   }
 
   /** Routes requests for these paths to `fetch`, regardless of the other handlers. */
@@ -210,12 +243,12 @@ export class HttpPort implements AsyncDisposable {
     this.#diverted = { paths, fetch };
   }
 
-  #fetch(request: Request, isSecure: boolean): Promise<Response> {
+  #fetch(request: Request, isSecure: boolean, isExposed: boolean): Promise<Response> {
     const client = this.#options.trustedProxies
       ?.clientOf(remoteOf(request), request.headers.get(FORWARDED_FOR) ?? "");
     if (client !== undefined) setRemote(request, client);
     const diverted = this.#diverted?.paths.includes(pathOf(request.url)) ? this.#diverted : null;
-    return (diverted ?? this.#handlers).fetch(request, isSecure);
+    return (diverted ?? this.#handlersOf(isExposed)).fetch(request, isSecure);
   }
 
   /** Starts serving HTTP/2, including the connections that are waiting. */
@@ -231,9 +264,9 @@ export class HttpPort implements AsyncDisposable {
     task.finally(() => this.#work.delete(task));
   }
 
-  #accept(socket: Socket): void {
+  #accept(socket: Socket, hostname: string): void {
     if (!this.#count.enter()) return closeQuietly(socket);
-    this.#run(this.#serveConnection(socket).finally(() => this.#count.leave()));
+    this.#run(this.#serveConnection(socket, hostname).finally(() => this.#count.leave()));
   }
 
   /** Reports when accepting starts to fail and, with null, when it works again. */
@@ -242,7 +275,8 @@ export class HttpPort implements AsyncDisposable {
     this.#cannotAccept = error !== null;
   }
 
-  async #serveConnection(accepted: Socket): Promise<void> {
+  /** @param hostname The address of the listener that has accepted the connection. */
+  async #serveConnection(accepted: Socket, hostname: string): Promise<void> {
     if (this.#isClosing) return closeQuietly(accepted);
     this.#noteAccept(null);
     const socket = this.traffic === null ? accepted : new CountedSocket(accepted, this.traffic);
@@ -253,12 +287,15 @@ export class HttpPort implements AsyncDisposable {
     const speaksHttp2 = first !== null && isHttp2(first) && this.#options.protocols.includes("h2");
     if (speaksHttp2) await this.#untilOpen(socket);
     this.#silent.delete(socket);
+    const isExposed = this.#isExposed(hostname, socket.isSecure === true);
     if (first === null || this.#isClosing) closeQuietly(socket);
-    else if (speaksHttp2) await this.#serveHttp2(socket, first);
+    else if (speaksHttp2) await this.#serveHttp2(socket, first, isExposed);
     else if (this.#http1 === null) closeQuietly(socket);
     // Not awaited, because the first bytes would then stay in memory.
-    else return this.#http1.take(socket, first);
+    else return this.#http1.take(socket, first, isExposed ? this.#fetchExposed : undefined);
   }
+
+  readonly #fetchExposed: PortHandler = (request, isSecure) => this.#fetch(request, isSecure, true);
 
   /** Frees descriptors by closing unused connections. Returns whether it closed any. */
   #closeIdle(): boolean {
@@ -284,7 +321,7 @@ export class HttpPort implements AsyncDisposable {
     waiting.delete(resolve);
   }
 
-  async #serveHttp2(socket: Socket, first: Uint8Array): Promise<void> {
+  async #serveHttp2(socket: Socket, first: Uint8Array, isExposed: boolean): Promise<void> {
     const { clock, http2, trustedProxies, onEvent = () => {} } = this.#options;
     const remote = remoteOfSocket(socket);
     const clientOf = (head: RequestHead) =>
@@ -292,12 +329,12 @@ export class HttpPort implements AsyncDisposable {
     const served = serveHttp2Connection(new SocketPipe(socket, first), {
       grpc: (path, head) => {
         this.onGrpcCall?.(path, remote.address);
-        return this.#handlers.grpc(path, head);
+        return this.#handlersOf(isExposed).grpc(path, head);
       },
-      bytes: (head) => this.#handlers.bytes?.(head) ?? null,
+      bytes: (head) => this.#handlersOf(isExposed).bytes?.(head) ?? null,
       fetch: (request) => {
         setRemote(request, remote);
-        return this.#fetch(request, socket.isSecure === true);
+        return this.#fetch(request, socket.isSecure === true, isExposed);
       },
       remoteOf: clientOf,
       clock,
