@@ -1,5 +1,6 @@
 /** Kvorum's own service that hands out the jobs of a queue. See `src/extras/jobs/README.md`. */
 import { HEADER } from "./header.ts";
+import { Restored } from "./hold_off.ts";
 import { KeyValue, TxnRequest, TxnResponse } from "./kv.ts";
 import { Done, KEY_WATCH, KEY_WRITE, type Rpc, service, unary } from "./rpc.ts";
 import {
@@ -103,6 +104,8 @@ export const NextResponse = /* @__PURE__ */ defineMessage(() => ({
   dueMs: int64(5),
   /** The server's clock, in ms since 1970. It is not in the log. */
   wallMs: int64(6),
+  /** Present only while the caller must wait for an earlier holder. It is not in the log. */
+  restored: message(100, () => Restored),
 }));
 export type NextResponse = MessageOf<typeof NextResponse>;
 

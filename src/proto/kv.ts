@@ -5,6 +5,7 @@ import type { LeaseId } from "../base/ids.ts";
 import { mergeField, readMessage, writeField } from "./codec.ts";
 import { writeBytes, writeId, writeNumber } from "./fast_codecs.ts";
 import { HEADER, type ResponseHeader } from "./header.ts";
+import { Restored, Successor } from "./hold_off.ts";
 import { KeyValue, readKeyValue } from "./key_value.ts";
 import { Numbering } from "./numbering.ts";
 import { QueueRead, QueueState } from "./queue_read.ts";
@@ -54,17 +55,20 @@ const TARGET_UNION = "etcdserverpb.Compare.target_union";
  * Why clamped: etcd's software transactions compare with 2^63 - 1 to say "any revision".
  * Ref: etcd client/v3/concurrency/stm.go.
  */
-export const Compare: MessageSchema<Compare> = new MessageSchema<Compare>({
-  result: enumeration(1, CompareResult),
-  target: enumeration(2, CompareTarget),
-  key: bytes(3),
-  version: oneof(TARGET_UNION, int64Clamped(4)),
-  createRevision: oneof(TARGET_UNION, int64Clamped(5)),
-  modRevision: oneof(TARGET_UNION, int64Clamped(6)),
-  value: oneof(TARGET_UNION, bytes(7)),
-  lease: oneof(TARGET_UNION, int64Id(8)),
-  rangeEnd: bytes(64),
-}, { zero: zeroCompare });
+export const Compare: MessageSchema<Compare> = new MessageSchema<Compare>(
+  {
+    result: enumeration(1, CompareResult),
+    target: enumeration(2, CompareTarget),
+    key: bytes(3),
+    version: oneof(TARGET_UNION, int64Clamped(4)),
+    createRevision: oneof(TARGET_UNION, int64Clamped(5)),
+    modRevision: oneof(TARGET_UNION, int64Clamped(6)),
+    value: oneof(TARGET_UNION, bytes(7)),
+    lease: oneof(TARGET_UNION, int64Id(8)),
+    rangeEnd: bytes(64),
+  },
+  { zero: zeroCompare },
+);
 
 /** The sort order of a range response. */
 export const SortOrder = { NONE: 0, ASCEND: 1, DESCEND: 2 } as const;
@@ -99,24 +103,27 @@ export interface RangeRequest {
   /** Not in etcd: limits the bytes of the response. */
   page?: RangePage;
 }
-export const RangeRequest: MessageSchema<RangeRequest> = new MessageSchema<RangeRequest>({
-  key: bytes(1),
-  rangeEnd: bytes(2),
-  limit: int64Clamped(3),
-  revision: int64Clamped(4),
-  sortOrder: enumeration(5, SortOrder),
-  sortTarget: enumeration(6, SortTarget),
-  serializable: bool(7),
-  keysOnly: bool(8),
-  countOnly: bool(9),
-  minModRevision: int64Clamped(10),
-  maxModRevision: int64Clamped(11),
-  minCreateRevision: int64Clamped(12),
-  maxCreateRevision: int64Clamped(13),
-  sample: message(100, () => RangeSample),
-  queue: message(101, () => QueueRead),
-  page: message(102, () => RangePage),
-}, { zero: zeroRange, write: writeRange });
+export const RangeRequest: MessageSchema<RangeRequest> = new MessageSchema<RangeRequest>(
+  {
+    key: bytes(1),
+    rangeEnd: bytes(2),
+    limit: int64Clamped(3),
+    revision: int64Clamped(4),
+    sortOrder: enumeration(5, SortOrder),
+    sortTarget: enumeration(6, SortTarget),
+    serializable: bool(7),
+    keysOnly: bool(8),
+    countOnly: bool(9),
+    minModRevision: int64Clamped(10),
+    maxModRevision: int64Clamped(11),
+    minCreateRevision: int64Clamped(12),
+    maxCreateRevision: int64Clamped(13),
+    sample: message(100, () => RangeSample),
+    queue: message(101, () => QueueRead),
+    page: message(102, () => RangePage),
+  },
+  { zero: zeroRange, write: writeRange },
+);
 
 /** The response to {@linkcode RangeRequest}. */
 export interface RangeResponse {
@@ -132,13 +139,16 @@ export interface RangeResponse {
    */
   queue?: QueueState;
 }
-export const RangeResponse: MessageSchema<RangeResponse> = new MessageSchema<RangeResponse>({
-  header: HEADER,
-  kvs: repeated(message(2, () => KeyValue)),
-  more: bool(3),
-  count: int64(4),
-  queue: message(100, () => QueueState),
-}, { zero: zeroRangeResponse, merge: mergeRangeResponse });
+export const RangeResponse: MessageSchema<RangeResponse> = new MessageSchema<RangeResponse>(
+  {
+    header: HEADER,
+    kvs: repeated(message(2, () => KeyValue)),
+    more: bool(3),
+    count: int64(4),
+    queue: message(100, () => QueueState),
+  },
+  { zero: zeroRangeResponse, merge: mergeRangeResponse },
+);
 
 /** One part of a streamed range response. */
 export interface RangeStreamResponse {
@@ -161,14 +171,17 @@ export interface PutRequest {
   /** Keeps the key's lease. */
   ignoreLease: boolean;
 }
-export const PutRequest: MessageSchema<PutRequest> = new MessageSchema<PutRequest>({
-  key: bytes(1),
-  value: bytes(2),
-  lease: int64Id(3),
-  prevKv: bool(4),
-  ignoreValue: bool(5),
-  ignoreLease: bool(6),
-}, { zero: zeroPut, write: writePut });
+export const PutRequest: MessageSchema<PutRequest> = new MessageSchema<PutRequest>(
+  {
+    key: bytes(1),
+    value: bytes(2),
+    lease: int64Id(3),
+    prevKv: bool(4),
+    ignoreValue: bool(5),
+    ignoreLease: bool(6),
+  },
+  { zero: zeroPut, write: writePut },
+);
 
 /** The response to {@linkcode PutRequest}. */
 export interface PutResponse {
@@ -244,13 +257,19 @@ export interface TxnRequest {
   failure: RequestOp[];
   /** Not in etcd: lets the store choose a number in the puts of `success`. */
   numbering?: Numbering;
+  /** Not in etcd, and never in the log. Ignored in a nested transaction. */
+  successor?: Successor;
 }
-export const TxnRequest: MessageSchema<TxnRequest> = new MessageSchema<TxnRequest>({
-  compare: repeated(message(1, () => Compare)),
-  success: repeated(message(2, () => RequestOp)),
-  failure: repeated(message(3, () => RequestOp)),
-  numbering: message(100, () => Numbering),
-}, { zero: zeroTxn });
+export const TxnRequest: MessageSchema<TxnRequest> = new MessageSchema<TxnRequest>(
+  {
+    compare: repeated(message(1, () => Compare)),
+    success: repeated(message(2, () => RequestOp)),
+    failure: repeated(message(3, () => RequestOp)),
+    numbering: message(100, () => Numbering),
+    successor: message(101, () => Successor),
+  },
+  { zero: zeroTxn },
+);
 
 /** The response to {@linkcode TxnRequest}. */
 export interface TxnResponse {
@@ -259,12 +278,18 @@ export interface TxnResponse {
   succeeded: boolean;
   /** One response per operation of the branch that ran. */
   responses: ResponseOp[];
+  /** Not in etcd, and present only while the caller must wait for an earlier holder. */
+  restored?: Restored;
 }
-export const TxnResponse: MessageSchema<TxnResponse> = new MessageSchema<TxnResponse>({
-  header: HEADER,
-  succeeded: bool(2),
-  responses: repeated(message(3, () => ResponseOp)),
-}, { zero: zeroTxnResponse, merge: mergeTxnResponse });
+export const TxnResponse: MessageSchema<TxnResponse> = new MessageSchema<TxnResponse>(
+  {
+    header: HEADER,
+    succeeded: bool(2),
+    responses: repeated(message(3, () => ResponseOp)),
+    restored: message(100, () => Restored),
+  },
+  { zero: zeroTxnResponse, merge: mergeTxnResponse },
+);
 
 /** Discards the history before a revision. */
 export interface CompactionRequest {

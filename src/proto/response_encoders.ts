@@ -77,4 +77,5 @@ function writeTxnResponse(response: TxnResponse, writer: ByteWriter): void {
     writer.byte(1);
   }
   for (const op of response.responses) writeMessage(0x1a, ResponseOp, op, writer);
+  if (response.restored) writeField(TxnResponse.fields.at(-1)!, response.restored, writer);
 }

@@ -1,9 +1,10 @@
 /** After a restore, a new holder waits until a holder of the old store has certainly stopped. */
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { sqliteDatabase } from "../../src/backend/serverless/adapters/sqlite/mod.ts";
 import * as kvorum from "../../src/client/mod.ts";
 import { noteRestore, RESTORE_LEASE } from "../../src/core/lease/restore_lease.ts";
 import { Queue, work } from "../../src/extras/jobs/mod.ts";
+import { schedule } from "../../src/extras/schedules/mod.ts";
 import { forceNewCluster, InProcessMember, restoreMember } from "../../src/host/embedded/mod.ts";
 import { openStore, restoreStore } from "../../src/host/serverless/mod.ts";
 import { PLATFORM_CLOCK } from "../../src/platform/clock.ts";
@@ -36,6 +37,14 @@ const HOLDERS = {
     await new Queue(client, "queue").enqueue("1");
     await work(client, "queue", options, run);
   }),
+  "schedule()": untilOnce((client, options, run) =>
+    schedule(client, "job", { ...options, everySeconds: 1 }, run)
+  ),
+  "a write of leasing()": async (client, run) => {
+    await using cached = kvorum.leasing(client, "cache/", { ttlSeconds });
+    await cached.put("job/price", "8", { deadlineMs: 60_000 });
+    run();
+  },
   "Lock.acquire()": inSession((session) => Lock.acquire(session, "job")),
   "ReadLock.acquire()": inSession((session) => ReadLock.acquire(session, "job")),
   "Leadership.campaign()": inSession((session) => kvorum.Leadership.campaign(session, "job", "")),
@@ -55,10 +64,10 @@ for (const [name, hold] of Object.entries(HOLDERS)) {
     let runCount = 0;
     const holding = hold(client, () => void runCount++);
     await pass(5_900);
-    assertEquals({ runCount, entries: await countBelow(client, "job/") }, {
-      runCount: 0,
-      entries: 0,
-    });
+    assertEquals(
+      { runCount, entries: await countBelow(client, "job/") },
+      { runCount: 0, entries: 0 },
+    );
     await pass(2_000);
     await holding;
     assertEquals(runCount, 1);
@@ -81,6 +90,20 @@ afterRestore("a lock's timeout names the restore", async ({ client, pass }) => {
   const rejected = assertRejects(locking, LockBusyError, "the store was just restored");
   await pass(3_100);
   await rejected;
+});
+
+afterRestore("a leasing write that times out is not applied", async ({ client, pass }) => {
+  await using cached = kvorum.leasing(client, "cache/");
+  const error = assertRejects(() => cached.put("count", "1", { deadlineMs: 3_000 }));
+  await pass(3_100);
+  assertInstanceOf(await error, LockBusyError);
+  assertEquals(await cached.get("count"), null);
+});
+
+afterRestore("recipes that exclude no one do not wait", async ({ client }) => {
+  await using session = await Session.open(client);
+  await using _barrier = await kvorum.DoubleBarrier.enter(session, "barrier", 1);
+  await using _presence = await kvorum.Presence.join(client, "room", "here");
 });
 
 afterRestore("closing the client ends the wait of a lock", async ({ connect, pass }) => {

@@ -12,7 +12,7 @@ import type { Leases } from "./leases.ts";
 /** "restored" in ASCII. */
 export const RESTORE_LEASE: LeaseId = 0x726573746f726564n;
 /** A lock with a longer TTL waits only this long. */
-const RESTORE_LEASE_SECONDS = 86_400;
+export const RESTORE_LEASE_SECONDS = 86_400;
 
 /** Starts the measurement. Call it on the restored state, before its first entry. */
 export function noteRestore(leases: Leases): void {

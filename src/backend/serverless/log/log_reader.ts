@@ -33,6 +33,8 @@ const RETRY = { minMs: 20, maxMs: 500 };
 
 /** What the reader needs of its instance. */
 interface ReaderContext extends LogContext {
+  /** A read has returned, and its entries are about to be applied. */
+  onRead?(tail: LogTail): void;
   /** The read that began at `started` has ended at the state's current index. */
   onTail(tail: LogTail, started: Instant): void;
   /** A snapshot has replaced the state. */
@@ -166,6 +168,7 @@ export class LogReader {
       const knownIndex = state.index;
       const started = freshness.now();
       const tail = await database.read(knownIndex + 1);
+      this.#context.onRead?.(tail);
       const { entries, tip } = tail;
       try {
         if (tip !== null && tip.index < knownIndex) throw new HistoryChangedError(knownIndex);

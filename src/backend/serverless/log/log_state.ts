@@ -41,6 +41,8 @@ export class LogState {
    * The cost of replaying the log from its start, in bytes. Equal on all instances at one index.
    */
   weight = 0;
+  /** The database's timeline when a read last reached the tip. Each append requires it. */
+  timeline: string | undefined;
   readonly #engine: AppliesEntries;
   readonly #onApplied: ((applied: AppliedEntry) => void) | undefined;
   #entryId = "";

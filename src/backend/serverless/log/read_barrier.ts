@@ -17,6 +17,7 @@ import {
   timedOut,
 } from "../errors.ts";
 import type { LogContext } from "./context.ts";
+import type { FailoverWait } from "./failover_wait.ts";
 import type { LogReader } from "./log_reader.ts";
 import type { LogWriter } from "./log_writer.ts";
 
@@ -29,6 +30,7 @@ const OVERDUE_MS = 100;
 interface BarrierContext extends LogContext {
   readonly reader: LogReader;
   readonly writer: LogWriter;
+  readonly failover: FailoverWait;
 }
 
 /** Holds a read until the instance's copy is recent enough for it, and has no lease that is due. */
@@ -141,9 +143,16 @@ export class ReadBarrier implements OnDemandState {
     return this.#context.leases.locks.overdueExpiry(ids);
   }
 
-  /** Implements `OnDemandState.certainAgeMs`. */
-  certainAgeMs(clockedMs: number): number {
-    return this.#context.leases.locks.certainAgeMs(clockedMs);
+  /** Implements `OnDemandState.msSinceRestore`. */
+  msSinceRestore(clockedMs: number | null): number {
+    const { leases, failover } = this.#context;
+    const loggedMs = clockedMs === null ? Infinity : leases.locks.certainAgeMs(clockedMs);
+    return Math.min(loggedMs, failover.msSinceNoticed);
+  }
+
+  /** Implements `OnDemandState.mayFailOver`. */
+  get mayFailOver(): boolean {
+    return this.#context.failover.hasTimeline;
   }
 
   /** The error of a request during an outage. The request starts a read that may find it over. */

@@ -65,7 +65,7 @@ export class DoubleBarrier implements AsyncDisposable {
     return inQueue(session, toQueue, "", options, async (entry, signal) => {
       const opened = await untilOpened(session, name, count, entry, signal);
       return new DoubleBarrier(session, name, entry, opened);
-    });
+    }, { afterRestore: "enter" });
   }
 
   /** Aborts when the session is lost. The others then stop waiting for this participant. */

@@ -55,6 +55,7 @@ export class Registrar<T> {
           this.#client,
           options,
           (session, signal) => this.#stayIn(session, view(), isListed, signal),
+          { excludesNoOne: true },
         );
       } catch (error) {
         // The first registration has a caller, which gets the error.

@@ -16,7 +16,6 @@ import { compareBytes, concatBytes, equalBytes } from "../../../base/bytes.ts";
 import type { KvorumClient } from "../../client.ts";
 import { toBytes } from "../../data.ts";
 import { CompactedError } from "../../errors.ts";
-import { HoldOffError } from "../sessions/hold_off.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
 import { busyIfTimedOut, firstOf, nextChange, outlastOverload } from "../wait.ts";
 import type { untilAnyLeaves } from "./deletion_watches.ts";
@@ -64,8 +63,7 @@ interface Admission {
 /**
  * Waits until no entry that blocks this one is ahead.
  * @throws {SessionLostError} if the entry has been deleted
- * @throws {OverdueQueueError | HoldOffError} at the start, if the caller should wait outside the
- * queue
+ * @throws {OverdueQueueError} at the start, if the caller should wait outside the queue
  * @throws {LockBusyError} if the caller's deadline passes behind another entry
  */
 export function untilFront(
@@ -80,11 +78,10 @@ export function untilFront(
 /** Like {@linkcode untilFront}, but waits until fewer than `permits` entries are ahead. */
 export async function untilPermitted(
   admission: Admission,
-  { client, holdOffMs }: Session,
+  { client }: Session,
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<void> {
-  if (holdOffMs > 0) throw new HoldOffError();
   const { permits } = admission;
   const limit = permits + SHORT_QUEUE_WAITERS;
   const read = () => outlastOverload(client, signal, () => readAhead(client, entry, limit, signal));
@@ -121,11 +118,10 @@ function leaveIfOverdue(range: QueueEntry, permits: number, limit: number, queue
  * the queue again.
  */
 async function untilNoWriter(
-  { client, holdOffMs }: Session,
+  { client }: Session,
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<void> {
-  if (holdOffMs > 0) throw new HoldOffError();
   const read = () => outlastOverload(client, signal, () => readAhead(client, entry, 1, signal));
   if (entry.otherCount === 0) return;
   let queue = await read();
@@ -146,15 +142,14 @@ async function untilNoWriter(
 }
 
 /**
- * Whether no entry is ahead, and no holder from before a restore can still run.
+ * Whether no entry is ahead.
  * @throws {SessionLostError} if the entry has been deleted
  */
 export async function isAtFront(
-  { client, holdOffMs }: Session,
+  { client }: Session,
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (holdOffMs > 0) return false;
   if (entry.otherCount === 0) return true;
   return (await readAhead(client, entry, 1, signal)).entries.length === 0;
 }

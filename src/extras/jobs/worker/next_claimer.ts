@@ -117,7 +117,7 @@ export class NextClaimer extends CompareClaimer {
     const response = await withSessionLease(
       client.call(method, () => request, (response) => response, untilLost(this.session)),
     );
-    const { header, txn, taken, stop } = response;
+    const { header, txn, taken, stop } = client.status.noteRestored(response);
     const won = taken.map((job) => claimOf(keys, job, header!.revision));
     this.noteRound(outcomes.splice(0, ending.length), won);
     this.head.forget();

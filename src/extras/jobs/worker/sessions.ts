@@ -11,7 +11,6 @@ import {
   isTransient,
   runInSessions,
 } from "../../../client/recipes/sessions/hold.ts";
-import { untilMayHold } from "../../../client/recipes/sessions/hold_off.ts";
 import { isRejectedAsFull } from "../../../client/recipes/server_errors.ts";
 import { readNextDue, untilDue } from "./due.ts";
 import { reportOverdueClaims } from "./overdue_claims.ts";
@@ -90,7 +89,6 @@ async function runUntilIdle(
       workerClient(client, context.keys),
       { ...options, signal: over.signal },
       async (session, ended) => {
-        await untilMayHold(session, ended);
         idle = await new JobWorker(session, ended, context).run();
         over.abort();
       },

@@ -1,5 +1,6 @@
 import type { KvorumClient } from "../../../client/client.ts";
 import { runWhileHeld } from "../../../client/recipes/sessions/hold.ts";
+import { HoldOffError } from "../../../client/recipes/sessions/hold_off.ts";
 import { isAtFront, type QueueEntry } from "../../../client/recipes/locks/queue_wait.ts";
 import type { Run, ScheduleOptions } from "../../../extras/schedules/schedule.ts";
 import type { Session } from "../../../client/recipes/sessions/session.ts";
@@ -64,6 +65,8 @@ export class ScheduleTask implements DeclaredTask {
           limited.release();
         }
       }
+    }).catch((error) => {
+      if (!(error instanceof HoldOffError)) throw error;
     });
     await this.refresh(client);
     // Otherwise another process holds the lock, or did before it crashed.

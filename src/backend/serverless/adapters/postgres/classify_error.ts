@@ -66,6 +66,15 @@ export function standbyError(): DatabaseUnavailableError {
   );
 }
 
+/**
+ * Whether an error may be a server's refusal to tell its timeline: the role may not call the
+ * function, or the server lacks, does not support or has disabled it, as Amazon Aurora has.
+ */
+export function mayRefuseTimeline(error: unknown): boolean {
+  const cause = error instanceof DatabaseRejectedError ? error.cause : error;
+  return ["42501", "42883", "0A000", "55000"].includes(sqlStateOf(cause) ?? "");
+}
+
 /** A statement has given up its wait for a lock. */
 export class LockTimeoutError extends DatabaseUnavailableError {}
 

@@ -31,6 +31,12 @@ const RESTARTED_MS = `CASE WHEN current_setting('synchronous_standby_names') <> 
     AND current_setting('synchronous_commit') <> 'local'
   THEN ceil(extract(epoch FROM
     greatest(pg_postmaster_start_time(), pg_stat_get_bgwriter_stat_reset_time())) * 1000)::bigint END`;
+/**
+ * The server's timeline, which each promotion of a standby changes. Every role may call these
+ * functions, but they fail on a standby.
+ */
+const TIMELINE = `CASE WHEN NOT pg_is_in_recovery()
+  THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END`;
 /** Keeps a server with `synchronous_commit = off` from acknowledging what a crash would lose. */
 const DURABLE = `CASE current_setting('synchronous_commit') WHEN 'off'
   THEN set_config('synchronous_commit', 'on', true) END`;
@@ -54,6 +60,7 @@ export type StatementName =
   | "readMissed"
   | "announce"
   | "confirm"
+  | "recordTimeline"
   | "post"
   | "postBarrier"
   | "trim"
@@ -65,12 +72,25 @@ export type StatementName =
   | "listObjects"
   | "deleteObjects";
 
-/** @param channel The channel on which `announce` sends `store index entryId`. */
-export function statementsFor(tables: Tables, channel: string): Record<StatementName, string> {
+/**
+ * @param channel The channel on which `announce` sends `store index entryId`.
+ * @param readsTimeline False for a server that refuses to tell its timeline.
+ */
+export function statementsFor(
+  tables: Tables,
+  channel: string,
+  readsTimeline = true,
+): Record<StatementName, string> {
   const { stores, log, mail, objects } = tables;
+  const timeline = readsTimeline ? TIMELINE : "NULL::text";
+  const isSameTimeline = `($7::text IS NULL OR ${timeline} = $7)`;
+  // The recorded timeline is an object of the store '', which no store can be named. A role that
+  // cannot record one takes no locks either, so it sees the current one as recorded.
+  const recordedTimeline = `CASE WHEN has_table_privilege('${objects}', 'INSERT')
+    THEN (SELECT encode(bytes, 'escape') FROM ${objects} WHERE store = '' AND name = $1)
+    ELSE ${timeline} END`;
   // The entries of one response. `length` does not fetch a large value.
-  const entriesWhere = (condition: string, countMax: number) =>
-    `(
+  const entriesWhere = (condition: string, countMax: number) => `(
       SELECT index, time_ms, bytes,
         sum(length(bytes)) OVER (ORDER BY index ROWS UNBOUNDED PRECEDING) - length(bytes) AS bytes_before
       FROM ${log} WHERE store = $1 AND ${condition} ORDER BY index LIMIT ${countMax}
@@ -88,20 +108,22 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
           WHEN tip_index IS NULL AND row_security_active('${stores}') THEN 'hidden'
           WHEN current_setting('transaction_read_only') = 'on' THEN 'read-only tip' ELSE 'tip' END AS kind,
         coalesce(tip_index, 0) AS index, coalesce(tip_id, '') AS id, ${NOW_MS} AS time_ms,
-        NULL::bytea AS bytes, CASE WHEN tip_index >= $2 THEN ${RESTARTED_MS} END AS restarted_ms
+        NULL::bytea AS bytes, CASE WHEN tip_index >= $2 THEN ${RESTARTED_MS} END AS restarted_ms,
+        ${timeline} AS timeline, ${recordedTimeline} AS recorded_timeline
       FROM (SELECT) AS one LEFT JOIN ${stores} ON store = $1
       UNION ALL (
-        SELECT 'entry', index, '', time_ms, bytes, NULL
+        SELECT 'entry', index, '', time_ms, bytes, NULL, NULL, NULL
         FROM ${entriesWhere("index >= $2", ENTRIES_PER_READ_MAX)}
       )
-      UNION ALL (SELECT 'mail', 0, id, 0, bytes, NULL FROM ${mail} WHERE store = $1 LIMIT 64)
+      UNION ALL (SELECT 'mail', 0, id, 0, bytes, NULL, NULL, NULL FROM ${mail} WHERE store = $1 LIMIT 64)
       ORDER BY index`,
 
     // $2, $3: the expected tip's index and id. $4, $5: the entry's id and bytes. $6: mail ids.
+    // $7: the timeline in which the writer has read that tip, or null.
     append: `
       WITH moved AS (
         UPDATE ${stores} SET tip_index = tip_index + 1, tip_id = $4
-        WHERE store = $1 AND tip_index = $2 AND tip_id = $3
+        WHERE store = $1 AND tip_index = $2 AND tip_id = $3 AND ${isSameTimeline}
         RETURNING tip_index, ${NOW_MS} AS time_ms
       ), added AS (
         INSERT INTO ${log} SELECT $1, tip_index, time_ms, $5 FROM moved
@@ -110,7 +132,7 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
       )
       SELECT time_ms, ${DURABLE} FROM moved`,
 
-    // The parameters of `append`, and $7, $8: the bytes that name entry $2, and its time if that is
+    // The parameters of `append`, and $8, $9: the bytes that name entry $2, and its time if that is
     // part of its id. Only the locked row is current after a wait; other rows are as the statement
     // began. Writers queue for the advisory lock in order, whereas all would race for the row after
     // each commit.
@@ -119,8 +141,9 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
         SELECT tip_id AS id FROM ${stores}
         WHERE store = $1 AND tip_index BETWEEN $2 AND $2 + ${MISSED_ENTRIES_MAX}
           AND (tip_index = $2 AND tip_id = $3 OR EXISTS (
-            SELECT FROM ${log} WHERE store = $1 AND index = $2 AND ${startsWithId("$7")}
-              AND time_ms = coalesce($8, time_ms)))
+            SELECT FROM ${log} WHERE store = $1 AND index = $2 AND ${startsWithId("$8")}
+              AND time_ms = coalesce($9, time_ms)))
+          AND ${isSameTimeline}
           AND (SELECT pg_advisory_xact_lock(hashtext('${stores}'), hashtext($1))) IS NOT NULL
         FOR NO KEY UPDATE
       ), moved AS (
@@ -156,6 +179,11 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
     // A commit that changes nothing. When it succeeds, the standby has all earlier ones too.
     confirm: `UPDATE ${stores} SET tip_id = tip_id WHERE store = $1 RETURNING ${DURABLE}`,
 
+    recordTimeline: `
+      INSERT INTO ${objects} SELECT '', $1, decode($2, 'escape')
+      WHERE ${timeline} = $2 AND ${NOT_DURABLE}
+      ON CONFLICT (store, name) DO UPDATE SET bytes = excluded.bytes`,
+
     // Mail with one id always has the same bytes.
     post: `INSERT INTO ${mail} SELECT $1, $2, $3 WHERE ${NOT_DURABLE} ON CONFLICT DO NOTHING`,
 
@@ -173,8 +201,8 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
     readSnapshot: `
       SELECT generation, snapshot_index, manifest, may_secure
       FROM (SELECT bool_and(pg_has_role(relowner, 'USAGE')) AS may_secure FROM ${
-      exposedTables(tables)
-    }) AS exposed
+        exposedTables(tables)
+      }) AS exposed
       LEFT JOIN ${stores} ON store = $1`,
 
     // $5: the snapshot's objects.
