@@ -27,8 +27,16 @@ function setUp() {
   Object.defineProperty(client, "clock", { value: time });
   client.leases.renew = () => renewal.promise;
   const flags = parseFlags(LOCK.flags, []);
-  const lock = (rest: string[], onWaiting = () => {}) =>
-    LOCK.run({ args: ["job"], rest, flags, terminal, client: () => client, progress: onWaiting });
+  const lock = (rest: string[], onWaiting = () => {}, done = (_key: string) => {}) =>
+    LOCK.run({
+      args: ["job"],
+      rest,
+      flags,
+      terminal,
+      client: () => client,
+      progress: onWaiting,
+      done,
+    });
   return Object.assign(resources, { client, time, terminal, renewal, lock });
 }
 
@@ -71,14 +79,20 @@ Deno.test(
       );
       await Promise.race([it.terminal.until("started"), failure]);
       await it.client.delete({ prefix: "job/" });
-      it.renewal.resolve(60);
-      // A longer program is stopped after the next renewal.
+      // A longer program is stopped without a renewal, although no time passes.
       if (isShort) Deno.writeTextFileSync(done, "");
-      else await it.time.pass(20_000);
       await failure;
     }
   },
 );
+
+Deno.test("lock without a program ends as soon as its lease is revoked", async () => {
+  await using it = setUp();
+  const isHeld = Promise.withResolvers<string>();
+  const failure = assertRejects(() => it.lock([], () => {}, isHeld.resolve), CommandError, "lost");
+  await it.client.leases.revoke((await it.client.get(await isHeld.promise))!.lease);
+  await failure;
+});
 
 Deno.test("lock takes the option lockClockErrorMs only with --backend", () => {
   const parse = (...args: string[]) => parseBackend(parseFlags(LOCK.flags, args), []);
