@@ -123,7 +123,7 @@ export function statementsFor(
     append: `
       WITH moved AS (
         UPDATE ${stores} SET tip_index = tip_index + 1, tip_id = $4
-        WHERE store = $1 AND tip_index = $2 AND tip_id = $3 AND ${isSameTimeline}
+        WHERE store = $1 AND ${isSameTimeline} AND tip_index = $2 AND tip_id = $3
         RETURNING tip_index, ${NOW_MS} AS time_ms
       ), added AS (
         INSERT INTO ${log} SELECT $1, tip_index, time_ms, $5 FROM moved
