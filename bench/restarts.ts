@@ -71,10 +71,10 @@ async function measure(name: string, program: Program, line: CommandLine): Promi
   await pause();
   writers.take();
   for (
-    const [what, signal] of [["rolling restarts", "SIGTERM"], [
-      "killed leaders",
-      "SIGKILL",
-    ]] as const
+    const [what, signal] of [
+      ["rolling restarts", "SIGTERM"],
+      ["killed leaders", "SIGKILL"],
+    ] as const
   ) {
     const all: string[] = [];
     const counts: number[] = [];

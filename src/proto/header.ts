@@ -17,13 +17,16 @@ export interface ResponseHeader {
   /** The leader as far as that member knows, or zero. It is a hint, and may be outdated. */
   leaderId: MemberId;
 }
-export const ResponseHeader: MessageSchema<ResponseHeader> = new MessageSchema<ResponseHeader>({
-  clusterId: uint64Id(1),
-  memberId: uint64Id(2),
-  revision: int64(3),
-  raftTerm: uint64(4),
-  leaderId: uint64Id(5),
-}, { zero: zeroHeader, merge: mergeHeader, write: writeHeaderFields });
+export const ResponseHeader: MessageSchema<ResponseHeader> = new MessageSchema<ResponseHeader>(
+  {
+    clusterId: uint64Id(1),
+    memberId: uint64Id(2),
+    revision: int64(3),
+    raftTerm: uint64(4),
+    leaderId: uint64Id(5),
+  },
+  { zero: zeroHeader, merge: mergeHeader, write: writeHeaderFields },
+);
 
 /** The field that holds the header, the same in every response. */
 export const HEADER: OptionalSpec<ResponseHeader> = message(1, () => ResponseHeader);

@@ -21,14 +21,17 @@ export interface KeyValue {
   /** The key's lease, or zero. */
   lease: LeaseId;
 }
-export const KeyValue: MessageSchema<KeyValue> = new MessageSchema<KeyValue>({
-  key: bytes(1),
-  createRevision: int64(2),
-  modRevision: int64(3),
-  version: int64(4),
-  value: bytes(5),
-  lease: int64Id(6),
-}, { zero: zeroKeyValue, merge: mergeKeyValue });
+export const KeyValue: MessageSchema<KeyValue> = new MessageSchema<KeyValue>(
+  {
+    key: bytes(1),
+    createRevision: int64(2),
+    modRevision: int64(3),
+    version: int64(4),
+    value: bytes(5),
+    lease: int64Id(6),
+  },
+  { zero: zeroKeyValue, merge: mergeKeyValue },
+);
 
 /** What happened to a key. */
 export const EventType = { PUT: 0, DELETE: 1 } as const;
@@ -42,11 +45,14 @@ export interface Event {
   /** The key before the change, if the watch requested it. */
   prevKv?: KeyValue;
 }
-export const Event: MessageSchema<Event> = new MessageSchema<Event>({
-  type: enumeration(1, EventType),
-  kv: message(2, () => KeyValue),
-  prevKv: message(3, () => KeyValue),
-}, { zero: zeroEvent, merge: mergeEvent });
+export const Event: MessageSchema<Event> = new MessageSchema<Event>(
+  {
+    type: enumeration(1, EventType),
+    kv: message(2, () => KeyValue),
+    prevKv: message(3, () => KeyValue),
+  },
+  { zero: zeroEvent, merge: mergeEvent },
+);
 
 // Specialized codecs: see `fast_codecs.ts`.
 

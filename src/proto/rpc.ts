@@ -25,7 +25,8 @@ type WriteOperation = `request${
   | "Increment"
   | "Touch"
   | "DeleteRange"
-  | "Txn"}`;
+  | "Txn"
+}`;
 
 /** What wrappers, hosts and transports must know about a call. They keep no lists of calls. */
 export interface RpcFacts<Q = never> {

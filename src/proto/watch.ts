@@ -80,17 +80,20 @@ export interface WatchResponse {
   /** Not in etcd: present in the first response if the request had `wantsHistory`. */
   history?: History;
 }
-export const WatchResponse: MessageSchema<WatchResponse> = new MessageSchema<WatchResponse>({
-  header: HEADER,
-  watchId: int64(2),
-  created: bool(3),
-  canceled: bool(4),
-  compactRevision: int64(5),
-  cancelReason: string(6),
-  fragment: bool(7),
-  events: repeated(message(11, () => Event)),
-  history: message(100, () => History),
-}, { zero: zeroWatchResponse, merge: mergeWatchResponse });
+export const WatchResponse: MessageSchema<WatchResponse> = new MessageSchema<WatchResponse>(
+  {
+    header: HEADER,
+    watchId: int64(2),
+    created: bool(3),
+    canceled: bool(4),
+    compactRevision: int64(5),
+    cancelReason: string(6),
+    fragment: bool(7),
+    events: repeated(message(11, () => Event)),
+    history: message(100, () => History),
+  },
+  { zero: zeroWatchResponse, merge: mergeWatchResponse },
+);
 
 /** etcd's Watch service. */
 export const WATCH = /* @__PURE__ */ service("etcdserverpb.Watch", "/v3", () => ({

@@ -71,15 +71,18 @@ Deno.test("Audit logs a transaction's keys, and a permission error raised when i
   });
   await member.services.kv.txn(txn, member.as("ann")).catch(() => "refused");
   const { user, request, allowed, error } = member.audited.at(-1)!;
-  assertEquals({ user, request, allowed, error }, {
-    user: "ann",
-    request: {
-      success: [{ requestPut: { key: "a" } }, { requestRange: { key: { base64: "/w==" } } }],
-      failure: [{ requestPut: { key: "b" } }],
+  assertEquals(
+    { user, request, allowed, error },
+    {
+      user: "ann",
+      request: {
+        success: [{ requestPut: { key: "a" } }, { requestRange: { key: { base64: "/w==" } } }],
+        failure: [{ requestPut: { key: "b" } }],
+      },
+      allowed: false,
+      error: "etcdserver: permission denied",
     },
-    allowed: false,
-    error: "etcdserver: permission denied",
-  });
+  );
 });
 
 Deno.test("Audit tells the winner of a compare-and-swap from its loser", async () => {

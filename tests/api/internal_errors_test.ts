@@ -51,12 +51,10 @@ Deno.test("ServingStack reports an internal error in the middle of every kind of
     const { errors, stack } = failing();
     const response = await stack.fetch(new Request(`http://replica/v3/${path}`, init));
     const text = await response.text();
-    assertEquals([path, response.status, errors, text.includes("a bug")], [
-      path,
-      200,
-      [BUG],
-      false,
-    ]);
+    assertEquals(
+      [path, response.status, errors, text.includes("a bug")],
+      [path, 200, [BUG], false],
+    );
   }
 });
 

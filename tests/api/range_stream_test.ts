@@ -62,10 +62,11 @@ Deno.test("RangeStream over gRPC returns the same result as Range, in parts", as
 Deno.test("RangeStream rejects sorts and filters that cannot be streamed", async () => {
   await using client = await setUp();
   for (
-    const fields of [{ sortOrder: SortOrder.DESCEND }, {
-      sortOrder: SortOrder.ASCEND,
-      sortTarget: SortTarget.MOD,
-    }, { minModRevision: 2 }]
+    const fields of [
+      { sortOrder: SortOrder.DESCEND },
+      { sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.MOD },
+      { minModRevision: 2 },
+    ]
   ) {
     const stream = client.open(METHOD);
     stream.send(RangeRequest, create(RangeRequest, { ...ALL, ...fields }), true);

@@ -73,8 +73,13 @@ export class Workloads {
       repeat(0, () =>
         lead(client, "load", { ttlSeconds: TTL_SECONDS, signal }, (leading) => {
           findings.count("leaderships");
-          return this.#holders.hold(env, findings, ["the election"], leading.signal, () =>
-            sleep(env, 1_000));
+          return this.#holders.hold(
+            env,
+            findings,
+            ["the election"],
+            leading.signal,
+            () => sleep(env, 1_000),
+          );
         })),
     ]);
   }

@@ -28,9 +28,11 @@ const CALLS: Readonly<Record<string, [invoke: (...args: Any[]) => unknown, ...ar
     { prefix: "a" },
     { limit: 1, sortBy: "key", descending: true, keysOnly: true, minModRevision: 1 },
   ],
-  streamRange: [(c, range, how) => drain(kvorum.streamRange(c, range, how)), { all: true }, {
-    limit: 2,
-  }],
+  streamRange: [
+    (c, range, how) => drain(kvorum.streamRange(c, range, how)),
+    { all: true },
+    { limit: 2 },
+  ],
   entries: [(c, ...args) => drain(c.entries(...args)), { all: true }, { pageSize: 1, limit: 2 }],
   compact: [(c, ...args) => c.compact(...args), 1, { physical: true }],
   txn: [

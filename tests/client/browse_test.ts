@@ -134,11 +134,10 @@ Deno.test("keyHistory() and listFolder() show a user only permitted keys", async
   }
   await authEnable(root);
   const client = cluster.connect({ user: "ann", password: "a password", deadlineMs: 60_000 });
-  assertEquals([await namesIn(client, "mine/"), await historyOf(client, "mine/a")], [["mine/a"], [
-    "2",
-    false,
-    0,
-  ]]);
+  assertEquals(
+    [await namesIn(client, "mine/"), await historyOf(client, "mine/a")],
+    [["mine/a"], ["2", false, 0]],
+  );
   for (const read of [() => namesIn(client, ""), () => historyOf(client, "theirs/a")]) {
     assertEquals((await assertRejects(read, KvorumError)).code, "PERMISSION_DENIED");
   }

@@ -46,17 +46,15 @@ for (const [name, connectTo] of Object.entries(everyTransport)) {
     assertEquals((await client.get("n")).text(), "20");
     assertEquals((await client.increment("n", { by: -20 })).value, 0);
     assertEquals((await client.increment("n", { by: 0 })).value, 0);
-    assertEquals([await client.touch("n", { ttlSeconds: 90 }), await client.touch("no", TTL)], [
-      true,
-      false,
-    ]);
+    assertEquals(
+      [await client.touch("n", { ttlSeconds: 90 }), await client.touch("no", TTL)],
+      [true, false],
+    );
     const { kv, remainingSeconds } = await client.getWithTtl("n");
-    assertEquals([kv.name, kv.text(), remainingSeconds, await client.getWithTtl("no")], [
-      "n",
-      "0",
-      90,
-      null,
-    ]);
+    assertEquals(
+      [kv.name, kv.text(), remainingSeconds, await client.getWithTtl("no")],
+      ["n", "0", 90, null],
+    );
     const { results } = await client.txn()
       .do(op.put("old", "w", { ...TTL, previous: true }), op.increment("m"), op.touch("n", TTL))
       .commit();
@@ -90,10 +88,10 @@ Deno.test("increment() applies its TTL only when it creates the key", () =>
     await client.put("lasting", "5");
     await pass(10_000);
     for (const key of ["window", "lasting"]) await client.increment(key, TTL);
-    assertEquals([await remainingOf(client, "window"), await remainingOf(client, "lasting")], [
-      50,
-      null,
-    ]);
+    assertEquals(
+      [await remainingOf(client, "window"), await remainingOf(client, "lasting")],
+      [50, null],
+    );
   }));
 
 Deno.test("increment() of a value that is no safe integer fails, and its transaction changes nothing", () =>
@@ -110,10 +108,10 @@ Deno.test("increment() of a value that is no safe integer fails, and its transac
       const { revision } = await client.put("n", value);
       const txn = client.txn().do(op.put("other", "", TTL), op.increment("n", { by }));
       assertEquals((await assertRejects(() => txn.commit(), KvorumError)).code, code, value);
-      assertEquals([(await client.range("other")).revision, await client.leases.list()], [
-        revision,
-        [],
-      ]);
+      assertEquals(
+        [(await client.range("other")).revision, await client.leases.list()],
+        [revision, []],
+      );
     }
   }));
 
@@ -143,10 +141,10 @@ Deno.test("touch() of an expiring key lengthens or shortens its time, without a 
     await pass(5_000);
     for (const [ttlSeconds, expected] of [[60, 60], [600, 600], [10, 10], [0.1, 1]]) {
       await client.touch("k", { ttlSeconds });
-      assertEquals([await remainingOf(client, "k"), (await client.range("k")).revision], [
-        expected,
-        revision,
-      ]);
+      assertEquals(
+        [await remainingOf(client, "k"), (await client.range("k")).revision],
+        [expected, revision],
+      );
     }
     assertEquals((await client.leases.list()).length, 1);
   }));

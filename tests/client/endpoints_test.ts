@@ -83,10 +83,10 @@ Deno.test("Endpoints try all others again before they adopt a cluster after an o
       if (clusterId !== null) endpoints.choice.onClusterId(endpoints.choice.server, clusterId);
       return endpoints.failed("closed");
     });
-    assertEquals({ cluster: endpoints.choice.clusterId, pauseMs: pausesMs[4] }, {
-      cluster: expected,
-      pauseMs: 0,
-    });
+    assertEquals(
+      { cluster: endpoints.choice.clusterId, pauseMs: pausesMs[4] },
+      { cluster: expected, pauseMs: 0 },
+    );
   }
 });
 

@@ -274,10 +274,10 @@ Deno.test("FetchTransport reports a put that another cluster has refused as not 
   await client.put("k", "1");
   await leaveFirst(client, hosts);
   const error = await assertRejects(() => client.put("k", "2", { deadlineMs: 300 }));
-  assertEquals({ name: error.name, writes: other.writeCount() }, {
-    name: "KvorumError",
-    writes: 0,
-  });
+  assertEquals(
+    { name: error.name, writes: other.writeCount() },
+    { name: "KvorumError", writes: 0 },
+  );
 });
 
 Deno.test("FetchTransport sends a gateway for puts only the put, at its plain URL", async () => {

@@ -58,10 +58,10 @@ Deno.test("a stream over fetch sends further messages only before its first read
   const stream = client.transport.open(WATCH.Watch, watchOf("a"));
   stream.send(watchOf("b"));
   const responses = [await stream.next(), await stream.next()];
-  assertEquals(responses.map(({ created, watchId }) => [created, Number(watchId)]), [[true, 0], [
-    true,
-    1,
-  ]]);
+  assertEquals(responses.map(({ created, watchId }) => [created, Number(watchId)]), [
+    [true, 0],
+    [true, 1],
+  ]);
   assertThrows(() => stream.send(watchOf("c")), KvorumError, "once it has begun");
   stream.cancel();
 });

@@ -80,9 +80,12 @@ Deno.test("keepChanges() keeps the changes when it is called again, and erases t
     await keepChanges(client, "f/");
     await client.put("f/a", "secret");
     await client.delete("f/a");
-    assertEquals([await keepChanges(client, "f/"), (await rowsOf(client)).length], [{
-      existed: true,
-    }, 2]);
+    assertEquals(
+      [await keepChanges(client, "f/"), (await rowsOf(client)).length],
+      [{
+        existed: true,
+      }, 2],
+    );
     await keepChanges(client, "f/", { bytes: 0 });
     assertEquals(
       new TextDecoder().decode(member.machine.snapshot().header).includes("secret"),

@@ -162,10 +162,10 @@ Deno.test("mirror() resumes from its progress key, and compares again after a co
     await source.put("k2", "2");
     await source.delete("k1");
     const resumed = await mirrorUntil(source, target, 4, options);
-    assertEquals(resumed.map(({ type, revision }) => [type, revision]), [["change", 3], [
-      "change",
-      4,
-    ]]);
+    assertEquals(resumed.map(({ type, revision }) => [type, revision]), [
+      ["change", 3],
+      ["change", 4],
+    ]);
     assertEquals((await target.get("progress"))?.text(), "4");
     for (let i = 3; i < 9; i++) await source.put(`k${i}`, `${i}`);
     await source.delete("k2");

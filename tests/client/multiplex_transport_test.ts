@@ -195,10 +195,10 @@ Deno.test("MultiplexTransport fails only the call that exceeds the server's fram
   const small = Array.from({ length: 1_000 }, () => client.put("a", ""));
   await assertRejects(() => large, KvorumError, "request is too large");
   clock.settle();
-  assertEquals([requestsOf(server)[0], requestsOf(server).at(-1)], [
-    "2 write 2",
-    "1001 write 1001",
-  ]);
+  assertEquals(
+    [requestsOf(server)[0], requestsOf(server).at(-1)],
+    ["2 write 2", "1001 write 1001"],
+  );
   server.respond(...server.received.map(({ id }) => id));
   await Promise.all(small);
   await client.close();

@@ -53,14 +53,13 @@ Deno.test("the recipes of another copy outlast an outage", () =>
     await pass(25_000);
     member.propose = propose;
     await new first.Queue(client, "q").enqueue("after");
-    await until(async () => (await pass(1_000),
-      jobs.length > 0 || states.some(({ isSettled }) => isSettled))
+    await until(
+      async () => (await pass(1_000), jobs.length > 0 || states.some(({ isSettled }) => isSettled)),
     );
-    assertEquals([jobs, states.map(({ isSettled }) => isSettled)], [["after"], [
-      false,
-      false,
-      false,
-    ]]);
+    assertEquals(
+      [jobs, states.map(({ isSettled }) => isSettled)],
+      [["after"], [false, false, false]],
+    );
     stop.abort();
     await Promise.all([...calls, pass(12_000)]);
   }));

@@ -88,10 +88,10 @@ export function transportSuite(
       "b/1",
       "b/2",
     ]);
-    const { count, more, revision, kvs } = await client.range({ prefix: "b/" }, {
-      limit: 1,
-      keysOnly: true,
-    });
+    const { count, more, revision, kvs } = await client.range(
+      { prefix: "b/" },
+      { limit: 1, keysOnly: true },
+    );
     assertEquals([count, more, revision, kvs[0].value.length], [3, true, 6, 0]);
     assertEquals((await client.range({ all: true }, { countOnly: true })).count, 5);
   });

@@ -92,10 +92,10 @@ Deno.test("The dashboard shows and undoes changes", { ignore: lacks("chromium") 
     await button("Sign out").waitFor();
     await page.goto(`${clientUrl}/#keys?prefix=flags/&view=changes`);
     await button(/checkout updated.* by ann/).click();
-    assertEquals([await page.getByText("flags/api").count(), await button("Turn off").count()], [
-      0,
-      0,
-    ]);
+    assertEquals(
+      [await page.getByText("flags/api").count(), await button("Turn off").count()],
+      [0, 0],
+    );
     await button("Revert to here").click();
     await button("Revert 1 key").click();
     await shows("Reverted 1 key");

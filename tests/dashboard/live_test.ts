@@ -31,10 +31,11 @@ Deno.test("MemberMetrics reads what a server writes", () => {
 });
 
 Deno.test("quantile() spreads values evenly within a bucket", () => {
-  const buckets = [{ bound: 1, count: 10 }, { bound: 2, count: 30 }, {
-    bound: Infinity,
-    count: 40,
-  }];
+  const buckets = [
+    { bound: 1, count: 10 },
+    { bound: 2, count: 30 },
+    { bound: Infinity, count: 40 },
+  ];
   assertEquals([0.25, 0.5, 0.75, 0.99].map((share) => quantile(buckets, share)), [1, 1.5, 2, 2]);
   assertEquals(quantile([], 0.5), null);
   assertEquals(quantile([{ bound: 1, count: 0 }, { bound: Infinity, count: 0 }], 0.5), null);

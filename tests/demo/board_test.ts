@@ -53,8 +53,10 @@ async function startInstance(
 }
 
 /** An expression that replaces an input's text, so that React notices it. */
-const typeInto = (input: string, text: string) =>
-  `(Reflect.set(HTMLInputElement.prototype, "value", "${text}", ${input}),
+const typeInto = (
+  input: string,
+  text: string,
+) => `(Reflect.set(HTMLInputElement.prototype, "value", "${text}", ${input}),
     ${input}.dispatchEvent(new Event("input", { bubbles: true })))`;
 
 /** What a user does in a tab. */
@@ -100,8 +102,7 @@ function userOf(tab: Tab) {
 }
 
 /** An expression that tells whether a stored copy contains `text`. */
-const isStored = (text: string) =>
-  `await (async () => {
+const isStored = (text: string) => `await (async () => {
   const result = (request) => new Promise((resolve) => request.onsuccess = () => resolve(request.result));
   const { name } = (await indexedDB.databases()).find(({ name }) => name.includes("-copy-"));
   const database = await result(indexedDB.open(name));

@@ -49,11 +49,12 @@ class Terminals {
     const name = /cluster\.ts (\w)/.exec(line)?.[1];
     if (command.startsWith("export ")) this.#setup += `${command};`;
     if (name === undefined) return await run("bash", ["-c", `${this.#setup} ${command}`]);
-    const member = new ServerProcess(name, "", [], [
-      "bash",
-      "-c",
-      `${this.#setup} exec ${command}`,
-    ]);
+    const member = new ServerProcess(
+      name,
+      "",
+      [],
+      ["bash", "-c", `${this.#setup} exec ${command}`],
+    );
     this.members.set(name, member);
     member.start();
     return await member.line("Listening");

@@ -168,11 +168,14 @@ Deno.test("the monitored metrics exist and count events", {
       const growth = (name: string, labels = "") =>
         sum(after, name, labels) - sum(before, name, labels);
       const method = `grpc_method="${protocol === "KV Connect" ? "AtomicWrite" : "Put"}"`;
-      assertEquals([
-        growth("grpc_server_started_total", method),
-        growth("grpc_server_handled_total", `grpc_code="OK",${method}`),
-        growth("grpc_server_handling_seconds_count", method),
-      ], [1, 1, 1]);
+      assertEquals(
+        [
+          growth("grpc_server_started_total", method),
+          growth("grpc_server_handled_total", `grpc_code="OK",${method}`),
+          growth("grpc_server_handling_seconds_count", method),
+        ],
+        [1, 1, 1],
+      );
       assert(growth("etcd_network_client_grpc_received_bytes_total") > large.length);
       assert(growth("etcd_network_client_grpc_sent_bytes_total") > large.length + before.length);
       assert(growth("etcd_disk_backend_commit_duration_seconds_count") > 0);

@@ -13,16 +13,19 @@ const filters = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom<unknown[]>(["NOPUT"], ["NODELETE"], [0, 1]) },
 );
 
-const create = fc.record({
-  key,
-  range_end: fc.oneof(rangeEnd, fc.constant(FROM_KEY)),
-  start_revision: positiveRevision,
-  filters,
-  prev_kv: fc.constant(true),
-  progress_notify: fc.constant(true),
-  fragment: fc.constant(true),
-  watch_id: fc.constantFrom<unknown>("0", 1, 2, 7, -5),
-}, { requiredKeys: ["key"] }).map((create_request) => ({ create_request }));
+const create = fc.record(
+  {
+    key,
+    range_end: fc.oneof(rangeEnd, fc.constant(FROM_KEY)),
+    start_revision: positiveRevision,
+    filters,
+    prev_kv: fc.constant(true),
+    progress_notify: fc.constant(true),
+    fragment: fc.constant(true),
+    watch_id: fc.constantFrom<unknown>("0", 1, 2, 7, -5),
+  },
+  { requiredKeys: ["key"] },
+).map((create_request) => ({ create_request }));
 
 /**
  * A watcher of future events, followed by its cancel. A watcher of history would race with the

@@ -44,9 +44,14 @@ Deno.test("the API reference lists each function once, and no type or deprecated
   const listedOn = (name: string) =>
     PAGES.filter(({ markdown }) => markdown.includes(`\n## ${name} {`)).map(({ path }) => path);
   const names = ["lock", "Users", "work", "schedule", "rateLimit", "WatchOptions"];
-  assertEquals(names.map(listedOn), [["."], ["./admin"], ["./jobs"], ["./schedules"], [
-    "./rate-limits",
-  ], []]);
+  assertEquals(names.map(listedOn), [
+    ["."],
+    ["./admin"],
+    ["./jobs"],
+    ["./schedules"],
+    ["./rate-limits"],
+    [],
+  ]);
   assertEquals([listedOn("InProcessMember"), listedOn("EmbeddedReplica")], [["./embedded"], []]);
   const index = Deno.readTextFileSync(`${ROOT}/docs/reference/api.md`);
   const paths = listedPages(index, PAGES).map(({ path }) => path);

@@ -43,10 +43,10 @@ function start(args: string[]) {
 }
 
 for (
-  const [flags, file] of [[[], "log/log-000000000001"], [
-    ["--storage", "deno-kv"],
-    "replica.kv-wal",
-  ]]
+  const [flags, file] of [
+    [[], "log/log-000000000001"],
+    [["--storage", "deno-kv"], "replica.kv-wal"],
+  ]
 ) {
   const title = ["kvorum start", ...flags].join(" ");
   Deno.test(`${title} keeps every acknowledged write through a kill and a corrupted member`, {

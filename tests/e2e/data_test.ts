@@ -70,9 +70,12 @@ Deno.test("kvorum data cuts entries that no member can read, and the cluster res
   assertStringIncludes(String(inspected.facts.advice), `--cut-from ${from}`);
 
   const refused = await data(directory, "--cut-from", from);
-  assertEquals([refused.code, refused.facts.entries, refused.facts.kinds], [1, 2, [
-    "2 unreadable",
-  ]]);
+  assertEquals(
+    [refused.code, refused.facts.entries, refused.facts.kinds],
+    [1, 2, [
+      "2 unreadable",
+    ]],
+  );
   assertStringIncludes(refused.stderr, "Nothing was changed. The cluster relies on");
   assertEquals((await data(directory)).facts, inspected.facts);
   for (const [i, member] of cluster.members.entries()) {

@@ -56,10 +56,10 @@ Deno.test(
 
     for (const path of ["/kvorum/peer", "/kvorum/members"]) {
       const response = await fetch(urls[0] + path, { headers: { authorization: SECRET } });
-      assertEquals([response.status, await response.text()], [
-        403,
-        "The peer secret is missing or wrong.\n",
-      ]);
+      assertEquals(
+        [response.status, await response.text()],
+        [403, "The peer secret is missing or wrong.\n"],
+      );
     }
 
     await memberAdd(client, [urls[2]], { learner: true });
@@ -135,8 +135,8 @@ Deno.test("parseServeOptions() refuses a shared port without peer authentication
     );
   }
   const options = await parseServeOptions(shared, (name) => ({ ETCD_PEER_SECRET: "a,b" })[name]);
-  assertEquals([options.sharesPort, options.ownPeerUrls, options.peerSecrets], [true, [], [
-    "a",
-    "b",
-  ]]);
+  assertEquals(
+    [options.sharesPort, options.ownPeerUrls, options.peerSecrets],
+    [true, [], ["a", "b"]],
+  );
 });

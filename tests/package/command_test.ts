@@ -36,10 +36,10 @@ async function writesOutputs(machine: Machine): Promise<void> {
 
   assertMatch(await run("kvorum snapshot save - 2>log | kvorum snapshot status -"), /^keys +1$/m);
   assertMatch(read("log"), /^Saved \d+ bytes/);
-  const commands = [["snapshot save", read("plain").length], [
-    "export a",
-    EXPORTED.length,
-  ]] as const;
+  const commands = [
+    ["snapshot save", read("plain").length],
+    ["export a", EXPORTED.length],
+  ] as const;
   for (const [command, length] of commands) {
     for (
       const line of [

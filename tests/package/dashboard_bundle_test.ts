@@ -24,13 +24,16 @@ Deno.test("only a page's bundle and the slim object omit the dashboard", {
     return [...Deno.readDirSync(outdir)]
       .some(({ name }) => DASHBOARD.test(Deno.readTextFileSync(`${outdir}/${name}`)));
   };
-  assertEquals({
-    page: await hasDashboard("serverless", "--platform=browser"),
-    worker: await hasDashboard("serverless", "--conditions=workerd,worker,browser"),
-    server: await hasDashboard("serverless", "--platform=node"),
-    durableObject: await hasDashboard("cloudflare", "--platform=browser"),
-    slimObject: await hasDashboard("cloudflare/slim", "--conditions=workerd,worker,browser"),
-  }, { page: false, worker: true, server: true, durableObject: true, slimObject: false });
+  assertEquals(
+    {
+      page: await hasDashboard("serverless", "--platform=browser"),
+      worker: await hasDashboard("serverless", "--conditions=workerd,worker,browser"),
+      server: await hasDashboard("serverless", "--platform=node"),
+      durableObject: await hasDashboard("cloudflare", "--platform=browser"),
+      slimObject: await hasDashboard("cloudflare/slim", "--conditions=workerd,worker,browser"),
+    },
+    { page: false, worker: true, server: true, durableObject: true, slimObject: false },
+  );
 });
 
 Deno.test("no script of the package names a source map that is missing", {

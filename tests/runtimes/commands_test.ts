@@ -188,11 +188,11 @@ os.write(1, manager.recv(100))`;
   await output.read();
   // Without this flag Deno has no datagram sockets.
   const program = SERVER_RUNTIME === "deno" ? KVORUM.toSpliced(2, 0, "--unstable-net") : KVORUM;
-  await using cluster = new LocalCluster(1, ["--storage=memory"], [
-    "env",
-    `NOTIFY_SOCKET=${path}`,
-    ...program,
-  ]);
+  await using cluster = new LocalCluster(
+    1,
+    ["--storage=memory"],
+    ["env", `NOTIFY_SOCKET=${path}`, ...program],
+  );
   await cluster.start();
   assertStringIncludes((await output.read()).value!, "READY=1");
   await output.cancel();

@@ -105,13 +105,11 @@ for (const [launcher, runtime] of [[node, "node"], [node, "bun"], [bun, "deno"]]
   Deno.test(`${title} ignores SIGUSR1 and does not outlive the command`, { ignore }, async () => {
     const path = [Deno.execPath(), await bun()].map((program) => dirname(program)).join(":");
     const variables = [`KVORUM_RUNTIME=${runtime}`, `PATH=${path}`];
-    await using cluster = new LocalCluster(1, ["--storage=memory"], [
-      "env",
-      ...variables,
-      await launcher(),
-      await unpackedCommand(),
-      "serve",
-    ]);
+    await using cluster = new LocalCluster(
+      1,
+      ["--storage=memory"],
+      ["env", ...variables, await launcher(), await unpackedCommand(), "serve"],
+    );
     await cluster.start();
     const [member] = cluster.members;
     Deno.kill(member.pid, "SIGUSR1");
@@ -324,10 +322,10 @@ for (const hasExtraCa of [false, true]) {
     });
     const flags = [`--endpoints=127.0.0.1:${gateway.addr.port}`, "--command-timeout=5s"];
     await outputOf([await unpackedCommand(), "get", "k", ...flags], variables());
-    assertEquals({ isAsked: agents.size > 0, lacksAgent: agents.has(null) }, {
-      isAsked: true,
-      lacksAgent: false,
-    });
+    assertEquals(
+      { isAsked: agents.size > 0, lacksAgent: agents.has(null) },
+      { isAsked: true, lacksAgent: false },
+    );
   });
 
   Deno.test(`a command in the background leaves a shared pipe blocking, ${setting}`, {
@@ -344,10 +342,10 @@ for (const hasExtraCa of [false, true]) {
       env: { ...variables(), KVORUM_ENDPOINTS: served.url },
     }).output();
     const flags = parseInt(new TextDecoder().decode(stdout).split(":")[1], 8);
-    assertEquals({ isKnown: flags >= 0, isNonBlocking: (flags & constants.O_NONBLOCK) !== 0 }, {
-      isKnown: true,
-      isNonBlocking: false,
-    });
+    assertEquals(
+      { isKnown: flags >= 0, isNonBlocking: (flags & constants.O_NONBLOCK) !== 0 },
+      { isKnown: true, isNonBlocking: false },
+    );
   });
 }
 

@@ -30,10 +30,13 @@ Deno.test("Idle followers replace a leader whose writes do not arrive, and it st
       start(leader, 1_000_000);
       assertLess(await cluster.time(cluster.until(() => cluster.term > term)), 2_000);
       for (let i = 0; i < 15; i++, await cluster.sleep(2_000)) await put(followers[0], 100_000);
-      assertEquals([cluster.term, left.map(({ peer }) => peer)], [term + 1, [
-        leader.id,
-        leader.id,
-      ]]);
+      assertEquals(
+        [cluster.term, left.map(({ peer }) => peer)],
+        [term + 1, [
+          leader.id,
+          leader.id,
+        ]],
+      );
       assertLess(left[0].bytesPerSecond, 250_000);
       assertEquals(followers[0].member!.slowLeaderWithin(60_000)?.name, leader.name);
       assertEquals(followers[0].member!.slowLeaderWithin(10_000), undefined);

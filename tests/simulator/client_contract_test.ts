@@ -97,14 +97,14 @@ Deno.test("ClientContract detects needless pings, allowing for requests made in 
     await world.runUntil(quietMs);
     return verdict.violation?.rule;
   };
-  assertEquals([await ruleBrokenBy(900, true), await ruleBrokenBy(2_000, false)], [
-    "client",
-    "client",
-  ]);
-  assertEquals([await ruleBrokenBy(2_000, true), await ruleBrokenBy(15_000, false)], [
-    undefined,
-    undefined,
-  ]);
+  assertEquals(
+    [await ruleBrokenBy(900, true), await ruleBrokenBy(2_000, false)],
+    ["client", "client"],
+  );
+  assertEquals(
+    [await ruleBrokenBy(2_000, true), await ruleBrokenBy(15_000, false)],
+    [undefined, undefined],
+  );
 });
 
 Deno.test("ClientContract detects calls that end before or after their deadline", async () => {

@@ -134,10 +134,10 @@ async function checkTypes(root: string): Promise<string[]> {
   const isForPages = (name: string) => name.includes("browser");
   const problems: string[] = [];
   for (
-    const [options, isChosen] of [[NODE, (name: string) => !isForPages(name)], [
-      PAGE,
-      isForPages,
-    ]] as const
+    const [options, isChosen] of [
+      [NODE, (name: string) => !isForPages(name)],
+      [PAGE, isForPages],
+    ] as const
   ) {
     const files = programs.map(({ name }) => name).filter(isChosen);
     const compilerOptions = { ...STRICT, ...options };

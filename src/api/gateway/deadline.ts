@@ -57,35 +57,38 @@ function untilDeadline(
 ): ReadableStream<Uint8Array> {
   const reader = lines.getReader();
   let isBetweenLines = true;
-  return new ReadableStream<Uint8Array>({
-    start(controller) {
-      deadline.addEventListener("abort", () => {
-        if (isBetweenLines) {
-          controller.enqueue(new TextEncoder().encode(errorLine(toRpcError(deadline.reason))));
-          controller.close();
-        } else controller.error(deadline.reason);
-        reader.cancel().catch(onLateError);
-      }, { once: true });
-    },
-    async pull(controller) {
-      try {
-        const { done, value } = await reader.read();
-        if (deadline.aborted) return;
-        if (done) {
+  return new ReadableStream<Uint8Array>(
+    {
+      start(controller) {
+        deadline.addEventListener("abort", () => {
+          if (isBetweenLines) {
+            controller.enqueue(new TextEncoder().encode(errorLine(toRpcError(deadline.reason))));
+            controller.close();
+          } else controller.error(deadline.reason);
+          reader.cancel().catch(onLateError);
+        }, { once: true });
+      },
+      async pull(controller) {
+        try {
+          const { done, value } = await reader.read();
+          if (deadline.aborted) return;
+          if (done) {
+            timer.stop();
+            controller.close();
+          } else {
+            isBetweenLines = value.at(-1) === LINE_END;
+            controller.enqueue(value);
+          }
+        } catch (error) {
           timer.stop();
-          controller.close();
-        } else {
-          isBetweenLines = value.at(-1) === LINE_END;
-          controller.enqueue(value);
+          throw error;
         }
-      } catch (error) {
+      },
+      cancel(reason) {
         timer.stop();
-        throw error;
-      }
+        return reader.cancel(reason);
+      },
     },
-    cancel(reason) {
-      timer.stop();
-      return reader.cancel(reason);
-    },
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }

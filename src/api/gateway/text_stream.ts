@@ -24,21 +24,24 @@ export function textStream(
     await onCancel();
     await texts.return();
   };
-  return new ReadableStream<Uint8Array>({
-    start(controller) {
-      texts = make((reason) => {
-        controller.error(reason);
-        // A stream that has failed never calls `cancel`.
-        end();
-      });
+  return new ReadableStream<Uint8Array>(
+    {
+      start(controller) {
+        texts = make((reason) => {
+          controller.error(reason);
+          // A stream that has failed never calls `cancel`.
+          end();
+        });
+      },
+      async pull(controller) {
+        const { done, value } = await texts.next();
+        if (done === true) controller.close();
+        else controller.enqueue(typeof value === "string" ? encoder.encode(value) : value);
+      },
+      cancel: end,
     },
-    async pull(controller) {
-      const { done, value } = await texts.next();
-      if (done === true) controller.close();
-      else controller.enqueue(typeof value === "string" ? encoder.encode(value) : value);
-    },
-    cancel: end,
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }
 
 /**

@@ -35,18 +35,21 @@ interface EntryWatchOptions {
  */
 export function watchEntries(options: EntryWatchOptions): ReadableStream<Uint8Array> {
   const watch = new EntryWatch(options);
-  return new ReadableStream({
-    pull: async (controller) => {
-      // A stream whose `pull` fails does not call `cancel`.
-      const frame = await watch.next().catch((error) => {
-        watch.close();
-        throw error;
-      });
-      if (frame === null) controller.close();
-      else controller.enqueue(frame);
+  return new ReadableStream(
+    {
+      pull: async (controller) => {
+        // A stream whose `pull` fails does not call `cancel`.
+        const frame = await watch.next().catch((error) => {
+          watch.close();
+          throw error;
+        });
+        if (frame === null) controller.close();
+        else controller.enqueue(frame);
+      },
+      cancel: () => watch.close(),
     },
-    cancel: () => watch.close(),
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }
 
 class EntryWatch {

@@ -184,10 +184,12 @@ export class KeyQueue {
   async #leave({ key, createRevision, caller }: QueueEntry): Promise<void> {
     const requestDeleteRange = create(DeleteRangeRequest, { key });
     try {
-      await this.whileCreatedAt(key, createRevision, { requestDeleteRange }, {
-        caller,
-        requireLeader: false,
-      });
+      await this.whileCreatedAt(
+        key,
+        createRevision,
+        { requestDeleteRange },
+        { caller, requireLeader: false },
+      );
     } catch (error) {
       // The caller's original error takes precedence, unless this one is internal.
       if (toRpcError(error).code === GrpcCode.INTERNAL) throw error;

@@ -67,16 +67,14 @@ export function KeyTree({ context, prefix, depth = 0 }: KeyTreeProps): VNode {
           <button
             type="button"
             disabled={starts.length === 1}
-            onClick={() =>
-              setStarts(starts.slice(0, -1))}
+            onClick={() => setStarts(starts.slice(0, -1))}
           >
             Previous
           </button>
           <button
             type="button"
             disabled={next === null}
-            onClick={() =>
-              next !== null && data.from === from && setStarts([...starts, next])}
+            onClick={() => next !== null && data.from === from && setStarts([...starts, next])}
           >
             Next
           </button>

@@ -89,8 +89,9 @@ function Figures({ report }: { readonly report: ClusterReport }): VNode {
           <dt>Storage quota</dt>
           <dd>
             {used === null ? "–" : formatBytes(used)}{" "}
-            {used !== null && <small>{quota === 0 ? "no quota" : `of ${formatBytes(quota)}`}
-            </small>}
+            {used !== null && (
+              <small>{quota === 0 ? "no quota" : `of ${formatBytes(quota)}`}</small>
+            )}
             {used !== null && quota > 0 && (
               <meter
                 value={used}

@@ -48,14 +48,18 @@ export function windowOf(kv: KeyValue | null): Window | null {
 
 /** Counts a call if the window is lasting, has this `extra` and has room. It reads the key last. */
 export function countCall(key: Data, count: number, extra: number, cost: number): TxnRequest {
-  return txnRequest([
-    compare.value(key, "==", valueOf(true, extra)),
-    compare.lease(key, "!=", 0n),
-    compare.version(key, "<", Math.min(count - extra - cost + 2, Number.MAX_SAFE_INTEGER)),
-  ], [
-    op.put(key, valueOf(true, extra + cost - 1), { keepLease: true }),
-    op.get(key, { serializable: true }),
-  ], [op.get(key)]);
+  return txnRequest(
+    [
+      compare.value(key, "==", valueOf(true, extra)),
+      compare.lease(key, "!=", 0n),
+      compare.version(key, "<", Math.min(count - extra - cost + 2, Number.MAX_SAFE_INTEGER)),
+    ],
+    [
+      op.put(key, valueOf(true, extra + cost - 1), { keepLease: true }),
+      op.get(key, { serializable: true }),
+    ],
+    [op.get(key)],
+  );
 }
 
 /** Counts a call that begins a window, or arrives before it is lasting. It reads the key last. */
@@ -65,10 +69,14 @@ export function countEarlyCall(
   cost: number,
   lease: bigint,
 ): TxnRequest {
-  return txnRequest([compare.modRevision(key, "==", window?.kv.modRevision ?? 0)], [
-    op.put(key, valueOf(false, (window?.extra ?? 0) + cost - 1), { lease }),
-    op.get(key, { serializable: true }),
-  ], [op.get(key)]);
+  return txnRequest(
+    [compare.modRevision(key, "==", window?.kv.modRevision ?? 0)],
+    [
+      op.put(key, valueOf(false, (window?.extra ?? 0) + cost - 1), { lease }),
+      op.get(key, { serializable: true }),
+    ],
+    [op.get(key)],
+  );
 }
 
 /** Marks a window as lasting. If another caller has changed the value, that caller marks it. */

@@ -101,12 +101,15 @@ function addIdentities(decrypter: Decrypter, { subject, text }: IdentityFile): v
 /** Not every supported runtime has `ReadableStream.from`. */
 function streamOf(content: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
   const iterator = content[Symbol.asyncIterator]();
-  return new ReadableStream({
-    async pull(controller) {
-      const { done, value } = await iterator.next();
-      if (done === true) controller.close();
-      else controller.enqueue(value);
+  return new ReadableStream(
+    {
+      async pull(controller) {
+        const { done, value } = await iterator.next();
+        if (done === true) controller.close();
+        else controller.enqueue(value);
+      },
+      cancel: async () => void await iterator.return?.(),
     },
-    cancel: async () => void await iterator.return?.(),
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }

@@ -123,15 +123,18 @@ function toRequest(incoming: IncomingMessage, signal: AbortSignal): Request | nu
  */
 function bodyOf(incoming: IncomingMessage): ReadableStream<Uint8Array> {
   const chunks: AsyncIterator<Uint8Array> = incoming.iterator({ destroyOnReturn: false });
-  return new ReadableStream({
-    async pull(controller) {
-      const { done, value } = await chunks.next();
-      if (done) controller.close();
-      else controller.enqueue(new Uint8Array(value));
+  return new ReadableStream(
+    {
+      async pull(controller) {
+        const { done, value } = await chunks.next();
+        if (done) controller.close();
+        else controller.enqueue(new Uint8Array(value));
+      },
+      // The rest is discarded. This is not awaited, because a pending read may never finish.
+      cancel: () => void chunks.return!().then(() => incoming.resume(), logError),
     },
-    // The rest is discarded. This is not awaited, because a pending read may never finish.
-    cancel: () => void chunks.return!().then(() => incoming.resume(), logError),
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }
 
 /** Writes with backpressure. A disconnect cancels the body, which ends a watch. */

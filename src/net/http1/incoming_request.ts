@@ -60,13 +60,16 @@ for (const name of Object.getOwnPropertyNames(Request.prototype) as (keyof Reque
 }
 
 function streamOf(source: RequestBody): ReadableStream<Uint8Array<ArrayBuffer>> {
-  return new ReadableStream<Uint8Array<ArrayBuffer>>({
-    async pull(controller) {
-      const part = await source.next();
-      if (part === null) controller.close();
-      else controller.enqueue(part);
+  return new ReadableStream<Uint8Array<ArrayBuffer>>(
+    {
+      async pull(controller) {
+        const part = await source.next();
+        if (part === null) controller.close();
+        else controller.enqueue(part);
+      },
     },
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }
 
 /** Creates a request. `gone` returns the signal that aborts when the client disconnects. */

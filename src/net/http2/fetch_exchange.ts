@@ -203,13 +203,16 @@ class RequestBody {
   /** @param onRead Called with the bytes that were read or discarded, to replenish the window. */
   constructor(onRead: (bytes: number) => void) {
     this.#onRead = onRead;
-    this.readable = new ReadableStream<Uint8Array>({
-      start: (controller) => {
-        this.#controller = controller;
+    this.readable = new ReadableStream<Uint8Array>(
+      {
+        start: (controller) => {
+          this.#controller = controller;
+        },
+        pull: () => this.#pull(),
+        cancel: () => this.abandon(),
       },
-      pull: () => this.#pull(),
-      cancel: () => this.abandon(),
-    }, { highWaterMark: 0 });
+      { highWaterMark: 0 },
+    );
   }
 
   /** Whether no data is buffered. */

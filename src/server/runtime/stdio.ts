@@ -58,15 +58,19 @@ function retryUntilReady(transfer: () => number): number {
 /** Standard input as a Web stream. It reads only on demand, and fails when `signal` aborts. */
 export function standardInput(signal?: AbortSignal): ReadableStream<Uint8Array> {
   const chunks: AsyncIterator<Uint8Array> = process.stdin[Symbol.asyncIterator]();
-  return new ReadableStream({
-    start: (controller) => signal?.addEventListener("abort", () => controller.error(signal.reason)),
-    async pull(controller) {
-      const { done, value } = await chunks.next();
-      if (done) controller.close();
-      else controller.enqueue(new Uint8Array(value));
+  return new ReadableStream(
+    {
+      start: (controller) =>
+        signal?.addEventListener("abort", () => controller.error(signal.reason)),
+      async pull(controller) {
+        const { done, value } = await chunks.next();
+        if (done) controller.close();
+        else controller.enqueue(new Uint8Array(value));
+      },
+      cancel: () => void process.stdin.destroy(),
     },
-    cancel: () => void process.stdin.destroy(),
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }
 
 /** The keyboard, with echo and line editing off until it is disposed. */

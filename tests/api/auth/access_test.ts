@@ -103,10 +103,10 @@ Deno.test("WatchService ends a stream when its login is invalidated or authentic
   const name = "ann";
   await member.change({ userChangePassword: { name, password: "", hashedPassword: btoa("x") } });
   await woken;
-  assertEquals([before.take(), before.failure?.message], [
-    null,
-    "etcdserver: revision of auth store is old",
-  ]);
+  assertEquals(
+    [before.take(), before.failure?.message],
+    [null, "etcdserver: revision of auth store is old"],
+  );
   const after = open();
   await member.change({ userDelete: { name } });
   assertEquals([after.take(), after.ended], [null, true]);
@@ -357,12 +357,10 @@ Deno.test("gRPC reports an invalid token in the watch response, so that jetcd lo
   const createRequest = create(WatchCreateRequest, { key: bytes("a") });
   watch.send(WatchRequest, create(WatchRequest, { createRequest }));
   const { created, canceled, watchId, cancelReason } = (await watch.next(WatchResponse))!;
-  assertEquals([created, canceled, watchId, cancelReason], [
-    true,
-    true,
-    -1,
-    "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token",
-  ]);
+  assertEquals(
+    [created, canceled, watchId, cancelReason],
+    [true, true, -1, "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"],
+  );
 });
 
 Deno.test("gRPC ends a watch with UNAVAILABLE when its login is invalidated, so that clients resume", async () => {
@@ -374,10 +372,10 @@ Deno.test("gRPC ends a watch with UNAVAILABLE when its login is invalidated, so 
   assertEquals((await watch.next(WatchResponse))?.canceled, false);
   await member.setPassword("ann", "another one");
   const { code, message } = await watch.status();
-  assertEquals([code, message], [
-    GrpcCode.UNAVAILABLE,
-    "etcdserver: revision of auth store is old",
-  ]);
+  assertEquals(
+    [code, message],
+    [GrpcCode.UNAVAILABLE, "etcdserver: revision of auth store is old"],
+  );
 });
 
 Deno.test("AuthService throttles password guessing without affecting other clients", async () => {

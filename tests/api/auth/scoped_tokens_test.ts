@@ -100,10 +100,10 @@ Deno.test("A scoped token permits its prefixes and nothing else, without a write
   }
   assertEquals((await site.app.get("cart/bob/pear"))?.text(), "1");
   const puts = site.member.audited.filter(({ call }) => call === "KV/Put").slice(2, 4);
-  assertEquals(puts.map(({ user, allowed }) => [user, allowed]), [["app/ann", true], [
-    "app/ann",
-    false,
-  ]]);
+  assertEquals(puts.map(({ user, allowed }) => [user, allowed]), [
+    ["app/ann", true],
+    ["app/ann", false],
+  ]);
 });
 
 Deno.test("A scoped token of root makes no call but those for keys, journals, jobs, leases and locks", async () => {

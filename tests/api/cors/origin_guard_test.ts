@@ -44,10 +44,13 @@ Deno.test("guardPages() serves non-browser clients under any host name", async (
   for (const [name, headers] of Object.entries(programs)) {
     for (const method of ["GET", "HEAD", "POST", "DELETE"]) {
       const response = await send("http://etcd-client.prod.example:2379/metrics", headers, method);
-      assertEquals([response.status, [...response.headers.keys()]], [200, [
-        "content-type",
-        "vary",
-      ]]);
+      assertEquals(
+        [response.status, [...response.headers.keys()]],
+        [200, [
+          "content-type",
+          "vary",
+        ]],
+      );
       await response.body?.cancel();
       assertEquals(response.headers.get("vary"), "accept", name);
     }

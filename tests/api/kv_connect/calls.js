@@ -48,9 +48,15 @@ export async function useDatabase(kv, u64) {
   for (const i of values.keys()) results.push((await kv.get(["value", i])).value);
   // No key is a prefix of another: Node's client would list such a key with its children, and
   // Deno's would not.
-  const keys = [["z"], ["a", 1], ["a", -1], ["a", 2n], ["a", true], ["a", "b\0"], [
-    new Uint8Array([1]),
-  ]];
+  const keys = [
+    ["z"],
+    ["a", 1],
+    ["a", -1],
+    ["a", 2n],
+    ["a", true],
+    ["a", "b\0"],
+    [new Uint8Array([1])],
+  ];
   for (const key of keys) await kv.set(key, 0);
   results.push(
     await listed(kv, { prefix: [] }),

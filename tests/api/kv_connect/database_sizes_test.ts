@@ -14,10 +14,10 @@ Deno.test("DatabaseQuotas.admits() waits for a measurement only if the size is u
   assertEquals(await first, true);
   clock.advance(31_000);
   // A stale size is refreshed once, in the background.
-  assertEquals([await quotas.admits(database, 10), await quotas.admits(database, 10)], [
-    true,
-    true,
-  ]);
+  assertEquals(
+    [await quotas.admits(database, 10), await quotas.admits(database, 10)],
+    [true, true],
+  );
   assertEquals(measuring.length, 2);
   const full = quotas.admits(database, 30);
   measuring[1](size(60));

@@ -132,9 +132,14 @@ Deno.test("A database accepts and rejects the same sums as a local one", async (
   using local = await Deno.openKv(":memory:");
   const u64 = (value: bigint) => new Deno.KvU64(value);
   const values = [u64(2n ** 64n - 1n), u64(3n), 3n, -(2n ** 100n), 4, 0.1, -0, "text", null];
-  const limits = [{}, { min: 0 }, { max: 5 }, { min: 0n, clamp: true }, { max: 5n }, {
-    clamp: true,
-  }];
+  const limits = [
+    {},
+    { min: 0 },
+    { max: 5 },
+    { min: 0n, clamp: true },
+    { max: 5n },
+    { clamp: true },
+  ];
   const sums = await Promise.all([remote, local].map(async (kv) => {
     const outcomes: unknown[] = [];
     for (const old of values) {

@@ -41,13 +41,16 @@ quota +Inf
 Deno.test("Histogram.lines() renders cumulative buckets", () => {
   const histogram = new Histogram("wait_seconds", "Waits.", [0.5, 1]);
   for (const value of [0.25, 0.5, 0.75, 3]) histogram.observe(value);
-  assertEquals([...histogram.lines()], [
-    'wait_seconds_bucket{le="0.5"} 2',
-    'wait_seconds_bucket{le="1"} 3',
-    'wait_seconds_bucket{le="+Inf"} 4',
-    "wait_seconds_sum 4.5",
-    "wait_seconds_count 4",
-  ]);
+  assertEquals(
+    [...histogram.lines()],
+    [
+      'wait_seconds_bucket{le="0.5"} 2',
+      'wait_seconds_bucket{le="1"} 3',
+      'wait_seconds_bucket{le="+Inf"} 4',
+      "wait_seconds_sum 4.5",
+      "wait_seconds_count 4",
+    ],
+  );
 });
 
 Deno.test("Counter.lines() shows zero once a cell exists", () => {

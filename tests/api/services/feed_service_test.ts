@@ -267,12 +267,10 @@ Deno.test("FeedService.rights() reports the caller's permissions", async () => {
   const member = await GuardedMember.with({ ann: [["READ", "a", "c"]] });
   const { feed } = member.services;
   const ann = await feed.rights({}, member.as("ann"));
-  assertEquals([ann.enabled, ann.name, ann.isRoot, ann.permissions.length], [
-    true,
-    "ann",
-    false,
-    1,
-  ]);
+  assertEquals(
+    [ann.enabled, ann.name, ann.isRoot, ann.permissions.length],
+    [true, "ann", false, 1],
+  );
   const root = await feed.rights({}, member.as("root"));
   assertEquals([root.name, root.isRoot], ["root", true]);
   const anonymous = await feed.rights({}, ANONYMOUS_CONTEXT);

@@ -276,10 +276,10 @@ test("Next drains a full store within the headroom, and finishes jobs beyond it"
 test("Next raises no alarm in a small store that has room", async ({ member, take, queue }) => {
   member.state.quotaBytes = 50_000;
   await queue.enqueue("job");
-  assertEquals([(await take()).values, member.machine.alarms.has(AlarmType.NOSPACE)], [
-    ["job"],
-    false,
-  ]);
+  assertEquals(
+    [(await take()).values, member.machine.alarms.has(AlarmType.NOSPACE)],
+    [["job"], false],
+  );
 });
 
 test("a CORRUPT alarm rejects Next", async ({ member, take }) => {

@@ -199,10 +199,10 @@ Deno.test("LongReads completes a read at an older revision whose scan alone fits
   const alone = await busy.until(reads.read(() => store.beginRange(matchesNothing)));
   const request = { compare: [], success: [{ requestRange: matchesNothing }], failure: [] };
   const txn = await busy.until(reads.read(() => new ReadTxnPass(store, request)));
-  assertEquals({ alone: alone.count, inTxn: txn.responses[0].range.count }, {
-    alone: KEYS,
-    inTxn: KEYS,
-  });
+  assertEquals(
+    { alone: alone.count, inTxn: txn.responses[0].range.count },
+    { alone: KEYS, inTxn: KEYS },
+  );
 });
 
 Deno.test("LongReads counts the keys of large responses until they are garbage collected", async () => {

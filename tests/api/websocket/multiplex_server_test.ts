@@ -429,9 +429,10 @@ Deno.test("MultiplexServer bounds the messages buffered for streams that await a
     callerOf: () => new Promise<number>(() => {}),
     requireAuthenticated() {},
   };
-  const { client: connect } = setUp({ callBytesMax: 10_000 }, {
-    services: { ...services, logins: finding },
-  });
+  const { client: connect } = setUp(
+    { callBytesMax: 10_000 },
+    { services: { ...services, logins: finding } },
+  );
   const client = connect();
   await client.sendHello();
   const relayed = { client: 1n, token: "unknown" };

@@ -99,11 +99,10 @@ Deno.test("LeaseKeeper on a follower accepts readings only from the current lead
   assertEquals(recorded(2n, 1, 5_000), 0);
   keeper.onMessage(append(4, 1));
   assertEquals(keeper.clockMs(), 5_000);
-  assertEquals([recorded(3n, 1, 8_000), recorded(2n, 0, 8_000), recorded(2n, 1, 9_000)], [
-    5_000,
-    5_000,
-    9_000,
-  ]);
+  assertEquals(
+    [recorded(3n, 1, 8_000), recorded(2n, 0, 8_000), recorded(2n, 1, 9_000)],
+    [5_000, 5_000, 9_000],
+  );
   // A late message from an earlier leader changes nothing.
   keeper.onMessage({ ...append(4, 1), term: 0 });
   assertEquals(recorded(2n, 1, 9_500), 9_500);

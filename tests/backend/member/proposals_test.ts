@@ -37,10 +37,10 @@ Deno.test("Proposals counts each failed command once", async () => {
     assertEquals([failedCount, pendingCount, byteLength], [outcomes.length, 0, 0]);
     assertEquals(proposals.inflightBytes, 0, "a failed batch must leave the window");
     const [first, ...others] = await Promise.all(outcomes);
-    assertEquals([first, ...new Set(others)], [
-      "timed out",
-      end === "stop" ? "stopped" : "timed out",
-    ]);
+    assertEquals(
+      [first, ...new Set(others)],
+      ["timed out", end === "stop" ? "stopped" : "timed out"],
+    );
   }
 });
 

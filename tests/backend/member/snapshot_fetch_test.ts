@@ -115,11 +115,10 @@ Deno.test("SnapshotFetch requests four segments at first, chunk by chunk, and sk
   assertEquals(fixture.chunk("a", 0, 2), null);
   assertEquals(fixture.requested(), [request("a", 2), request("e")]);
   // A duplicate, and a chunk from another member.
-  assertEquals([fixture.chunk("a", 0, 2), fixture.chunk("a", 2, 1, 0, 3n), fixture.requested()], [
-    null,
-    null,
-    [],
-  ]);
+  assertEquals(
+    [fixture.chunk("a", 0, 2), fixture.chunk("a", 2, 1, 0, 3n), fixture.requested()],
+    [null, null, []],
+  );
   assertEquals([fixture.chunk("a", 2, 1), fixture.requested()], [null, []]);
   for (const id of ["b", "d", "e"]) assertEquals(fixture.chunk(id, 0, 1), null);
   assertEquals(fixture.chunk("c", 0, 1), ["a", "b", "l", "c", "d", "e"]);
@@ -156,11 +155,10 @@ Deno.test("SnapshotFetch resends a request once a later probe has returned", () 
   fixture.manifest(10, { a: 3, b: 1 });
   assertEquals(fixture.requested(), [request("a"), request("b")]);
   assertEquals([fixture.tick(1_500), fixture.chunk("a", 0, 1)], [[probe(3)], null]);
-  assertEquals([fixture.requested(), received(3), received(3)], [
-    [request("a", 1)],
-    [request("b")],
-    [],
-  ]);
+  assertEquals(
+    [fixture.requested(), received(3), received(3)],
+    [[request("a", 1)], [request("b")], []],
+  );
   assertEquals([fixture.tick(2_000), received(4)], [[probe(4)], [request("a", 1), request("b")]]);
 });
 
@@ -293,8 +291,8 @@ Deno.test("SnapshotFetch transfers a header that is longer than a message", () =
   }
   const { manifest, segments } = fetched;
   assertEquals(equalBytes(manifest.header, header), true);
-  assertEquals([manifest.segments, segments], [
-    [{ id: "a", byteLength: 3 }],
-    [{ id: "a", byteLength: 3, bytes }],
-  ]);
+  assertEquals(
+    [manifest.segments, segments],
+    [[{ id: "a", byteLength: 3 }], [{ id: "a", byteLength: 3, bytes }]],
+  );
 });

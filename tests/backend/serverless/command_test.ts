@@ -160,10 +160,10 @@ Deno.test("a backup moves from a Raft cluster to a serverless store and back", a
   const fromRaft = await save(raft.members[0].clientUrl, "raft.snapshot");
   const restore = () => kvorum("snapshot", "restore", fromRaft, `--backend=file:${directory}/kv`);
   const first = await restore();
-  assertEquals([first.code, first.text.replace(/\d{10,}/, "N")], [
-    0,
-    'Restored revision N to store "default"\n',
-  ]);
+  assertEquals(
+    [first.code, first.text.replace(/\d{10,}/, "N")],
+    [0, 'Restored revision N to store "default"\n'],
+  );
   assertStringIncludes((await restore()).text, "the store exists");
 
   using kv = await Deno.openKv(`${directory}/kv`);

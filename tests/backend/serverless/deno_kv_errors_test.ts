@@ -80,11 +80,10 @@ Deno.test("an exhausted write quota is a permanent failure until commits succeed
   kv.atomic = () => Object.assign(atomic(), { commit });
   await assertRejects(() => client.put("k", "2"), OutcomeUnknownError, "quota is exhausted");
   const error = await assertRejects(() => client.put("k", "3"), KvorumError, "quota is exhausted");
-  assertEquals([error.name, error.code, error.retryable], [
-    "KvorumError",
-    "FAILED_PRECONDITION",
-    false,
-  ]);
+  assertEquals(
+    [error.name, error.code, error.retryable],
+    ["KvorumError", "FAILED_PRECONDITION", false],
+  );
   kv.atomic = atomic;
   assertEquals((await client.put("k", "4", { previous: true })).previous.text(), "1");
 });

@@ -19,11 +19,10 @@ const STALE = { serializable: true };
 
 async function assertNamed(action: () => Promise<unknown>, text: string): Promise<void> {
   const error = await assertRejects(action, KvorumError, text);
-  assertEquals([error.name, error.code, error.retryable], [
-    "KvorumError",
-    "FAILED_PRECONDITION",
-    false,
-  ]);
+  assertEquals(
+    [error.name, error.code, error.retryable],
+    ["KvorumError", "FAILED_PRECONDITION", false],
+  );
 }
 
 Deno.test("postgresDatabase() on a database that others use too", { ignore }, async (t) => {

@@ -66,10 +66,10 @@ async function startOldInstances(url: string) {
   const source = Deno.readTextFileSync(INSTANCE_PROGRAM).replaceAll("../../../src/", "./src/")
     .replace("host/serverless", "backend/serverless").replaceAll("/adapters/", "/");
   Deno.writeTextFileSync(`${root}/instance.ts`, source);
-  const fleet = await Fleet.start([url, url], [
-    `--config=${root}/deno.json`,
-    `${root}/instance.ts`,
-  ]);
+  const fleet = await Fleet.start(
+    [url, url],
+    [`--config=${root}/deno.json`, `${root}/instance.ts`],
+  );
   const end = new AbortController();
   const old = {
     writeCount: 0,

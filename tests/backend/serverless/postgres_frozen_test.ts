@@ -16,9 +16,11 @@ Deno.test("postgresDatabase() in a frozen instance", { ignore }, async (t) => {
     );
   const listener = (name: string) => sessions(name, "query LIKE 'LISTEN%'");
   // Only a notification can deliver an event before the test's timeout.
-  await using running = await open(`${server.url}?application_name=running`, {}, {
-    pollIntervalMs: 3_600_000,
-  });
+  await using running = await open(
+    `${server.url}?application_name=running`,
+    {},
+    { pollIntervalMs: 3_600_000 },
+  );
   await using watch = running.client.watch("k");
   await watch.opened();
   await until(async () => await listener("running") !== "");

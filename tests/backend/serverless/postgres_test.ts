@@ -83,10 +83,14 @@ Deno.test("postgresDatabase()", { ignore }, async (t) => {
     const session = await server.startPooler("session", 5);
     await using writer = await open(server.url, "listen");
     const start = async (url: string, options: object) => {
-      const store = await openOnPostgres(url, { name: "listen", ...options }, {
-        // Only a notification can deliver an event in time.
-        pollIntervalMs: 3_600_000,
-      });
+      const store = await openOnPostgres(
+        url,
+        { name: "listen", ...options },
+        {
+          // Only a notification can deliver an event in time.
+          pollIntervalMs: 3_600_000,
+        },
+      );
       const watch = store.client.watch("k");
       await watch.opened();
       return Object.assign(store, { watch });

@@ -85,19 +85,24 @@ Deno.test("the demo runs on Deno 2.5 with only the KV flag, and without the Post
   const path = await bundle("../../../demo/serverless.ts");
   assert(!/pg_backend_pid|pg-pool/.test(Deno.readTextFileSync(path)));
   const instances = freePorts(2).map((port) =>
-    new ServerProcess("demo", `http://127.0.0.1:${port}`, [], [
-      "env",
-      `DENO_KV_DEFAULT_PATH=${remote.url}`,
-      `DENO_SERVE_ADDRESS=tcp:127.0.0.1:${port}`,
-      "KVORUM_ROOT_PASSWORD=secret",
-      deno,
-      "run",
-      "--no-config",
-      "--unstable-kv",
-      "--allow-net",
-      "--allow-env",
-      path,
-    ])
+    new ServerProcess(
+      "demo",
+      `http://127.0.0.1:${port}`,
+      [],
+      [
+        "env",
+        `DENO_KV_DEFAULT_PATH=${remote.url}`,
+        `DENO_SERVE_ADDRESS=tcp:127.0.0.1:${port}`,
+        "KVORUM_ROOT_PASSWORD=secret",
+        deno,
+        "run",
+        "--no-config",
+        "--unstable-kv",
+        "--allow-net",
+        "--allow-env",
+        path,
+      ],
+    )
   );
   try {
     for (const instance of instances) instance.start();

@@ -459,10 +459,11 @@ Deno.test("WatchHub loses none of several late commits to a full queue", () => {
   hub.deliver({ units: Infinity });
   assert(stream.full);
   const oneByOne = [stream.take(), stream.take(), stream.take()];
-  assertEquals(oneByOne.map(({ revision, events }) => [revision, events.length]), [[2, 1], [3, 1], [
-    4,
-    1,
-  ]]);
+  assertEquals(oneByOne.map(({ revision, events }) => [revision, events.length]), [
+    [2, 1],
+    [3, 1],
+    [4, 1],
+  ]);
   for (let response; (response = stream.take(RESIZED)) !== null;) {
     received[response.watchId].push(response.events.map(({ kv }) => kv.modRevision));
   }

@@ -347,8 +347,11 @@ Deno.test("RaftNode in lease mode keeps its leader despite late responses and un
   const entry = { term: 1, index: 2, kind: EntryKind.Configuration, data };
   subject.node.step({ ...append(4n, 3, 1, 1, [], 2), entries: [entry] });
   subject.run();
-  const follows =
-    () => [subject.node.configuration.learners, subject.node.term, subject.node.leader];
+  const follows = () => [
+    subject.node.configuration.learners,
+    subject.node.term,
+    subject.node.leader,
+  ];
   assertEquals(follows(), [[9n], 3, 4n]);
   // Responses to its earlier requests arrive with a higher term.
   subject.node.step(voteResponse(3n, 7, { granted: false }));

@@ -123,9 +123,12 @@ Deno.test("RaftNode delays a transfer campaign until the configuration is applie
   subject.node.step({ type: "timeoutNow", from: 2n, to: 1n, term: 1 });
   assertEquals(subject.node.status().role, "follower");
   assertEquals(only(subject.run(), "vote").length, 2);
-  assertEquals([subject.node.status().role, subject.node.configuration.learners], ["candidate", [
-    9n,
-  ]]);
+  assertEquals(
+    [subject.node.status().role, subject.node.configuration.learners],
+    ["candidate", [
+      9n,
+    ]],
+  );
 });
 
 Deno.test("RaftNode accepts timeoutNow only from its current leader", () => {

@@ -437,19 +437,17 @@ Deno.test("UserRights reserves database keys for root, and allows reading all ke
     assert(typeof rights !== "string");
     return rights.mayRead(bytes(key), bytes(rangeEnd));
   };
-  assertEquals([may(ann, "\0", "\0"), may(ann, "a", "\0"), may(ann, "\0kv:shop")], [
-    true,
-    true,
-    false,
-  ]);
+  assertEquals(
+    [may(ann, "\0", "\0"), may(ann, "a", "\0"), may(ann, "\0kv:shop")],
+    [true, true, false],
+  );
   const record = make.put({ key: recordKey("shop"), value: bytes("x") });
   assertEquals(fixture.reason(ann, record), "permission denied");
   assertEquals(fixture.reason(root, record), null);
-  assertEquals([may(ann, "\0", "\0"), may(ann, "a", "\0"), may(ann, "\0", "\0kv")], [
-    false,
-    true,
-    true,
-  ]);
+  assertEquals(
+    [may(ann, "\0", "\0"), may(ann, "a", "\0"), may(ann, "\0", "\0kv")],
+    [false, true, true],
+  );
   assertEquals([may(root, "\0", "\0"), may(root, "\0kv:shop")], [true, true]);
   const bob = fixture.addUser("bob", [{ type: 2, key: "\0a", rangeEnd: "\0c" }]);
   assertEquals([may(bob, "\0b"), may(bob, "\0c")], [true, false]);

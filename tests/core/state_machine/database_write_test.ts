@@ -52,9 +52,10 @@ Deno.test("Machine.apply() applies database writes identically after restarts, e
       const { results } = whole.apply(data);
       assertEquals(plainResult(pieces.apply(data)).results, plainResult({ results }).results);
       const writes = results.filter((_, i) => commands[i].kind === CommandKind.DatabaseWrite);
-      done += writes.filter(({ response }) =>
-        response !== null && (response as { refusal: string }).refusal === ""
-      ).length;
+      done +=
+        writes.filter(({ response }) =>
+          response !== null && (response as { refusal: string }).refusal === ""
+        ).length;
     });
     assertEquals(pieces.hash(), whole.hash());
   });

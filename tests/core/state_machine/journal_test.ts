@@ -49,30 +49,28 @@ Deno.test("a store without a journal has no listener, and below the level writes
   assertEquals(snapshotOf(machine.journals, JOURNAL_LEVEL - 1).length, 0);
   assertEquals(applyOne(machine, keep("f/")).reason, "malformed command");
   applyAll(journaled(machine), keep("f/", { erase: true }));
-  assertEquals([machine.store.listeners.length, machine.journals.needsStamps], [
-    listeners.length,
-    false,
-  ]);
+  assertEquals(
+    [machine.store.listeners.length, machine.journals.needsStamps],
+    [listeners.length, false],
+  );
 });
 
 Deno.test("JournalTable.keep() rejects overlaps and excess budgets, and keeps a budget", () => {
   const machine = journaled(new Machine(), 3 * 2 ** 20);
   const reasonOf = (prefix, fields = {}) => applyOne(machine, keep(prefix, fields)).reason;
-  assertEquals([reasonOf("f"), reasonOf("f/x"), reasonOf("f/x", { erase: true })], [
-    "journals overlap",
-    "journals overlap",
-    "journals overlap",
-  ]);
+  assertEquals(
+    [reasonOf("f"), reasonOf("f/x"), reasonOf("f/x", { erase: true })],
+    ["journals overlap", "journals overlap", "journals overlap"],
+  );
   assertEquals(reasonOf("g/", { budgetBytes: 2 ** 20 + 1 }), "journals too large");
-  assertEquals([reasonOf(""), reasonOf("g/", { budgetBytes: 1 })], [
-    "invalid journal",
-    "invalid journal",
-  ]);
-  assertEquals([reasonOf("f/"), reasonOf("g/"), machine.journals.budgetBytes], [
-    null,
-    null,
-    2 ** 22,
-  ]);
+  assertEquals(
+    [reasonOf(""), reasonOf("g/", { budgetBytes: 1 })],
+    ["invalid journal", "invalid journal"],
+  );
+  assertEquals(
+    [reasonOf("f/"), reasonOf("g/"), machine.journals.budgetBytes],
+    [null, null, 2 ** 22],
+  );
 });
 
 Deno.test("JournalTable.covering() needs the whole range within one prefix", () => {
@@ -119,10 +117,11 @@ Deno.test("a change without a stamp has no time or author, and leaves nearby tim
   const machine = journaled();
   const named = { ...putText("f/a", "1"), stamp: callerStamp(2_000, "ann") };
   applyAll(machine, named, putText("f/a", "2"), at(4_000, putText("f/a", "3")));
-  assertEquals(listed(machine).map(({ atMs, by }) => [atMs, by]), [[4_000, ""], [0, ""], [
-    2_000,
-    "/ann",
-  ]]);
+  assertEquals(listed(machine).map(({ atMs, by }) => [atMs, by]), [
+    [4_000, ""],
+    [0, ""],
+    [2_000, "/ann"],
+  ]);
   assertEquals([1_500, 3_000, 4_000].map((atMs) => past(machine, { atMs }).revision), [1, 0, 4]);
 });
 

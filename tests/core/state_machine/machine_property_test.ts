@@ -78,10 +78,10 @@ Deno.test("Machine applies duplicated batches once", async () => {
       const name = `${origin} ${incarnation} ${number}`;
       const isNew = incarnation >= (newest.get(origin) ?? 0) && !applied.has(name);
       const result = plainResult(machine.apply(data));
-      assertEquals([result.duplicate, result.results.length], [
-        !isNew,
-        isNew ? commands.length : 0,
-      ]);
+      assertEquals(
+        [result.duplicate, result.results.length],
+        [!isNew, isNew ? commands.length : 0],
+      );
       if (isNew) assertEquals(plainResult(once.apply(data)).results, result.results);
       // A duplicate still runs a compaction step, so the other machine gets an empty batch.
       else once.apply(batch([]));

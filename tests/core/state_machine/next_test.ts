@@ -116,10 +116,10 @@ Deno.test("the body of Next keeps its stored encoding", () => {
   const finished = [{ id: "i", token: 1, jobId: bytes("j"), hasOnePart: true }];
   const fields = { namespace: bytes("n"), txn: putsOf({}), finished, limit: 2, isIsolated: true };
   const { kind, body } = next(fields);
-  assertEquals([kind, body.toHex()], [
-    18,
-    "0a016e1201711a00220a0a016910011a016a20012802300538e8074001",
-  ]);
+  assertEquals(
+    [kind, body.toHex()],
+    [18, "0a016e1201711a00220a0a016910011a016a20012802300538e8074001"],
+  );
 });
 
 Deno.test("Next is rejected below level 6, and leaves no trace", () => {

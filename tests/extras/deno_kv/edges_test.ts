@@ -44,9 +44,12 @@ Deno.test("Kv.list() reads batches of Deno's sizes, with the caller's consistenc
       return send();
     });
     for (
-      const options of [{}, { limit: 7, consistency: "eventual" }, { limit: 5_000 }, {
-        batchSize: null,
-      }]
+      const options of [
+        {},
+        { limit: 7, consistency: "eventual" },
+        { limit: 5_000 },
+        { batchSize: null },
+      ]
     ) {
       await kv.list({ prefix: [] }, options).next();
     }

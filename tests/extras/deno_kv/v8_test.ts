@@ -31,12 +31,12 @@ Deno.test("decodeV8() returns a value or throws a TypeError for any corruption",
   let rejected = 0;
   for (let round = 0; round < sized(2_000, 20_000); round++) {
     const bytes = [...encode(randomValue(prng))];
-    const insert = one(prng, [[], [one(prng, bytes)], [prng.between(0, 255)], [
-      255,
-      255,
-      255,
-      127,
-    ]]);
+    const insert = one(prng, [
+      [],
+      [one(prng, bytes)],
+      [prng.between(0, 255)],
+      [255, 255, 255, 127],
+    ]);
     bytes.splice(prng.between(2, bytes.length), one(prng, [0, 1, 1, 99]), ...insert);
     try {
       decodeV8(Uint8Array.from(bytes));

@@ -97,11 +97,10 @@ for (const [kind, [state, create]] of Object.entries(WAITING)) {
   test("get() finds a job, and cancel() removes it", async ({ queue, listed, ref }) => {
     const summary = (job) => ({ ...job, item: job.item.text() });
     for (const each of [ref, listed]) assertEquals(summary(await queue.get(each)), summary(listed));
-    assertEquals([await queue.cancel(ref), await queue.cancel(ref), await queue.get(ref)], [
-      true,
-      false,
-      null,
-    ]);
+    assertEquals(
+      [await queue.cancel(ref), await queue.cancel(ref), await queue.get(ref)],
+      [true, false, null],
+    );
   });
 
   test("reschedule() moves a job in both directions", async ({ client, queue, listed, ref, pass }) => {
@@ -239,8 +238,10 @@ Deno.test("finding and changing a job reads no more with a backlog", () =>
     let bytes = 0;
     transport.call = (method, request, toResult, options) =>
       call(method, request, (response) => {
-        bytes += JSON.stringify(response, (_, value) =>
-          typeof value === "bigint" || typeof value === "number" ? 0 : value).length;
+        bytes += JSON.stringify(
+          response,
+          (_, value) => typeof value === "bigint" || typeof value === "number" ? 0 : value,
+        ).length;
         return toResult(response);
       }, options);
     const cost = async () => {
@@ -267,9 +268,10 @@ Deno.test("replace keeps only the newest waiting job, in the order of the calls"
         queue.enqueue(`${i}`, { jobId: "a", replace: true, delayMs })
       ),
     );
-    assertEquals([added, await runAll(queue), await leftovers(client)], [[true, true, true, true], [
-      "3",
-    ], []]);
+    assertEquals(
+      [added, await runAll(queue), await leftovers(client)],
+      [[true, true, true, true], ["3"], []],
+    );
   }));
 
 Deno.test("a burst of replacements stores the newest in a few requests, and spares other jobs", () =>
@@ -452,10 +454,10 @@ Deno.test("work() takes a queue with its codec, and untilEmpty returns when noth
     await work(queue, { untilEmpty: true, concurrency: 2 }, async ({ data }) => {
       if (seen.push(data.n) === 2) await queue.enqueue({ n: 3 });
     });
-    assertEquals([seen, await nextDueMs(client)], [
-      [1, 2, 3],
-      Math.ceil(client.clock.wallMs() + 5_000),
-    ]);
+    assertEquals(
+      [seen, await nextDueMs(client)],
+      [[1, 2, 3], Math.ceil(client.clock.wallMs() + 5_000)],
+    );
     const { proposed } = member;
     await work(queue, { untilEmpty: true }, fail);
     assertEquals(member.proposed, proposed);

@@ -7,11 +7,16 @@ import { countBelow, until, watched, withClient } from "../../client/recipes/fix
 import { crash, deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 for (
-  const [attempts, queues, concurrency] of [[1, ["q"], 8], [3, ["q"], 8], [10, ["q"], 8], [1, [
-    "q",
-    "r",
-    "s",
-  ], 1]]
+  const [attempts, queues, concurrency] of [
+    [1, ["q"], 8],
+    [3, ["q"], 8],
+    [10, ["q"], 8],
+    [1, [
+      "q",
+      "r",
+      "s",
+    ], 1],
+  ]
 ) {
   Deno.test(`only the job that crashes its process becomes a dead letter: ${attempts} attempts, ${queues.length} queues`, () =>
     withEachClaimer(async ({ client, connect, pass }) => {
@@ -89,12 +94,15 @@ Deno.test("a stop lets running jobs finish within gracePeriodMs, and returns the
     await until(() => started.length === 2);
     stop.abort();
     await pass(29_900);
-    assertEquals([worker.isSettled, await queue.counts()], [false, {
-      waiting: 1,
-      delayed: 0,
-      active: 1,
-      dead: 0,
-    }]);
+    assertEquals(
+      [worker.isSettled, await queue.counts()],
+      [false, {
+        waiting: 1,
+        delayed: 0,
+        active: 1,
+        dead: 0,
+      }],
+    );
     await pass(100);
     await until(() => worker.isSettled);
     assertEquals([started, errors], [["quick", "slow"], []]);

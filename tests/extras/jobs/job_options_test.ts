@@ -264,9 +264,12 @@ Deno.test("counts() and list() show each job in exactly one state", () =>
       for (const state in counts) listed[state] = await Array.fromAsync(queue.list(state));
     });
     assertEquals(counts, { waiting: 70, delayed: 2, active: 1, dead: 1 });
-    assertEquals(Object.values(listed).map(texts), [numbers(70), ["retry", "later"], ["running"], [
-      "dead",
-    ]]);
+    assertEquals(Object.values(listed).map(texts), [
+      numbers(70),
+      ["retry", "later"],
+      ["running"],
+      ["dead"],
+    ]);
     const [retry, { priority, jobId, runAt, attempts }] = listed.delayed;
     assertEquals([retry.attempts, retry.error], [1, "Error: x"]);
     assertEquals([priority, jobId, runAt, attempts], [2, "l", new Date(3_600_000), 0]);

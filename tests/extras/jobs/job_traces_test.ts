@@ -3,8 +3,8 @@ import { assert, assertEquals } from "@std/assert";
 /** Runs with Deno's built-in OpenTelemetry, and prints what the handlers and the tracer saw. */
 const PROGRAM = `
   import { PriorityQueue, Queue, work } from ${
-  JSON.stringify(import.meta.resolve("../../../mod.ts"))
-};
+    JSON.stringify(import.meta.resolve("../../../mod.ts"))
+  };
   import { TestCluster } from ${JSON.stringify(import.meta.resolve("../../../src/testing/mod.ts"))};
   const { trace, context, propagation } = globalThis[Symbol.for("opentelemetry.js.api.1")];
   const SPAN = Symbol.for("OpenTelemetry Context Key SPAN");

@@ -155,10 +155,10 @@ Deno.test("work() retries with backoff, then keeps a dead letter that can be req
     assertEquals([item.text(), attempts, error], ["bad", 3, "KvorumError: mine"]);
     assertEquals(await queue.deadLetters.count(), 1);
     isFixed = true;
-    assertEquals([await queue.deadLetters.requeue(id), await queue.deadLetters.requeue(id)], [
-      true,
-      false,
-    ]);
+    assertEquals(
+      [await queue.deadLetters.requeue(id), await queue.deadLetters.requeue(id)],
+      [true, false],
+    );
     const jobs = await done;
     assertEquals(jobs.map(({ item, attempt }) => `${item} ${attempt}`), ["1 1", "2 1", "bad 1"]);
     assertEquals(await countBelow(client, ""), 0);
@@ -227,12 +227,10 @@ Deno.test("work() runs, retries and requeues the largest item that the server ac
     const [letter] = await deadLetters(client);
     await queue.deadLetters.requeue(letter.id);
     const [{ item }] = await take(client, 1);
-    assertEquals([...seen, isSame(letter.item.value), isSame(item.value)], [
-      true,
-      true,
-      true,
-      true,
-    ]);
+    assertEquals(
+      [...seen, isSame(letter.item.value), isSame(item.value)],
+      [true, true, true, true],
+    );
     assertEquals(await countBelow(client, ""), 0);
   }));
 

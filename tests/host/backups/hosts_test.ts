@@ -52,11 +52,10 @@ Deno.test("an embedded member backs itself up, and is restored from the destinat
     assertEquals(await member.backUpIfDue(), null);
   }
   const [{ name, revision, writer, isEncrypted }] = await backup.list();
-  assertEquals({ revision, writer, isEncrypted }, {
-    revision: 2,
-    writer: "automatic",
-    isEncrypted: true,
-  });
+  assertEquals(
+    { revision, writer, isEncrypted },
+    { revision: 2, writer: "automatic", isEncrypted: true },
+  );
   assert(!fs.readFileSync(`${dir}/${name}`).includes("confidential"));
   await assertRejects(() => backup.read(), Error, "is encrypted: pass the option identities");
   const restored = tempDirectory();

@@ -164,8 +164,7 @@ async function checkLeaving(t: Deno.TestContext, site: LifeSite, tab: Tab): Prom
 
   // Two replicas of one page elect a worker as two tabs do.
   await using wire = new TcpProxy(Number(new URL(site.clientUrl).port));
-  const open = (token: string) =>
-    `await kvorum.openBrowserReplica(
+  const open = (token: string) => `await kvorum.openBrowserReplica(
       { worker: "/worker.js", endpoints: [new URL("${wire.url}")], token: ${token} })`;
 
   await t.step("a replica takes over from one whose token function hangs", async () => {

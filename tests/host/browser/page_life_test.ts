@@ -58,8 +58,7 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
   /**
    * A script that takes a lock, and sets `wasLost` to what its holder knows when the page returns.
    */
-  const hold = (ttlSeconds: number) =>
-    `await new Promise((holds) => {
+  const hold = (ttlSeconds: number) => `await new Promise((holds) => {
       kvorum.lock(client, "lock", { ttlSeconds: ${ttlSeconds} }, ({ signal }) => {
         addEventListener("pageshow", () => globalThis.wasLost = signal.aborted);
         return new Promise((lost) => holds(signal.onabort = lost));

@@ -68,10 +68,10 @@ Deno.test("InProcessMember opens a keyless storage and generates keys for it", a
   });
   const after = await Promise.all([...disks.values()].map((disk) => identityOn(disk)));
   for (const [i, { memberId, storageIdentity }] of after.entries()) {
-    assertEquals([memberId, storageIdentity.formerId], [
-      before[i].memberId,
-      before[i].storageIdentity.id,
-    ]);
+    assertEquals(
+      [memberId, storageIdentity.formerId],
+      [before[i].memberId, before[i].storageIdentity.id],
+    );
     assertNotEquals(storageIdentity.id, before[i].storageIdentity.id);
   }
   // The keys survive the next restart.

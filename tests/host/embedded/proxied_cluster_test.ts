@@ -20,10 +20,11 @@ Deno.test("members on three runtimes form and heal behind nginx, with authentica
   const authority = await Authority.create("test");
   const files = await writeFiles(tempDirectory(), await authority.issue(), authority);
   const [tlsPort, ...ports] = freePorts(6);
-  const locations = ports.map((port, i) =>
-    `location /m${i}/ { proxy_pass http://127.0.0.1:${port}/; proxy_http_version 1.1;
-      proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $http_connection; }`
-  );
+  const locations = ports.map((
+    port,
+    i,
+  ) => `location /m${i}/ { proxy_pass http://127.0.0.1:${port}/; proxy_http_version 1.1;
+      proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $http_connection; }`);
   stack.use(
     await startNginx(`listen 127.0.0.1:${tlsPort} ssl http2; error_log stderr crit;
       ssl_certificate ${files.certFile}; ssl_certificate_key ${files.keyFile};

@@ -38,11 +38,11 @@ test(
 test("a new root password replaces the old one once", async (all, a, b, c) => {
   const peers = await form(all, [a, b, c]);
   for (
-    const [program, rootPassword, rootPasswordVersion] of [[a, "first", 0], [b, "second", 1], [
-      a,
-      "first",
-      0,
-    ]]
+    const [program, rootPassword, rootPasswordVersion] of [
+      [a, "first", 0],
+      [b, "second", 1],
+      [a, "first", 0],
+    ]
   ) {
     await program.start({ peers, rootPassword, rootPasswordVersion });
     await untilReady(all, program);

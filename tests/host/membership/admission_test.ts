@@ -79,14 +79,14 @@ Deno.test("Admission rejects removed members, and reports unknown peers to the r
   let unknownCount = 0;
   roster.onUnknownPeer = () => unknownCount++;
   assertEquals(members.apply({ kind: "remove", id: 2n }), null);
-  assertEquals([inbound(hello(2n)), dialled(hello(2n))], [
-    CloseCode.RemovedMember,
-    CloseCode.RemovedMember,
-  ]);
-  assertEquals([inbound(hello(5n)), dialled(hello(5n))], [
-    CloseCode.UnknownMember,
-    CloseCode.UnknownMember,
-  ]);
+  assertEquals(
+    [inbound(hello(2n)), dialled(hello(2n))],
+    [CloseCode.RemovedMember, CloseCode.RemovedMember],
+  );
+  assertEquals(
+    [inbound(hello(5n)), dialled(hello(5n))],
+    [CloseCode.UnknownMember, CloseCode.UnknownMember],
+  );
   assertEquals(unknownCount, 2);
   roster.merge([member(5n)], 1);
   assertEquals([inbound(hello(5n)), inbound(hello(5n, OTHER))], [null, CloseCode.WrongStorage]);

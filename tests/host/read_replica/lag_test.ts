@@ -76,10 +76,10 @@ Deno.test("A write through a replica outlasts a long outage, and is applied once
   const patient = client.put("patient", "", { deadlineMs: 60_000 });
   const [outcome, hasty] = [track(patient), track(client.put("hasty", "", { deadlineMs: 15_000 }))];
   await rig.pass(25_000);
-  assertEquals({ patient: outcome.state, hasty: hasty.state }, {
-    patient: "pending",
-    hasty: "rejected",
-  });
+  assertEquals(
+    { patient: outcome.state, hasty: hasty.state },
+    { patient: "pending", hasty: "rejected" },
+  );
   rig.isCut = () => false;
   await it.run(patient);
   assertEquals((await it.run(client.get("patient"))).version, 1);

@@ -368,10 +368,10 @@ Deno.test("ReadReplica.fetch() rejects an incomplete WebSocket upgrade", async (
   const upgrade = { upgrade: "websocket" };
   for (const headers of [{}, connection, upgrade, { ...connection, ...upgrade }]) {
     const response = await replica.fetch(new Request("http://127.0.0.1/kvorum/v1", { headers }));
-    assertEquals([response.status, await response.text()], [
-      426,
-      "Clients connect here by WebSocket.\n",
-    ]);
+    assertEquals(
+      [response.status, await response.text()],
+      [426, "Clients connect here by WebSocket.\n"],
+    );
   }
 });
 

@@ -55,10 +55,10 @@ Deno.test("SplitWatch reports progress after the last watch of one side is cance
     stream.send({ cancelRequest: { watchId } });
     stream.send({ progressRequest: {} });
     const responses = [await stream.next(), await stream.next()];
-    assertEquals(responses.map((it) => [it.watchId, it.canceled]).sort(), [[-1, false], [
-      watchId,
-      true,
-    ]]);
+    assertEquals(responses.map((it) => [it.watchId, it.canceled]).sort(), [
+      [-1, false],
+      [watchId, true],
+    ]);
   }
 });
 
@@ -107,8 +107,9 @@ Deno.test("SplitWatch reports progress after the history of a watch that was jus
   stream.send(creation(3, "far", { startRevision: 2 }));
   stream.send({ progressRequest: {} });
   const responses = [await stream.next(), await stream.next(), await stream.next()];
-  assertEquals(responses.map(({ watchId, events }) => [watchId, events.length]), [[3, 0], [3, 1], [
-    -1,
-    0,
-  ]]);
+  assertEquals(responses.map(({ watchId, events }) => [watchId, events.length]), [
+    [3, 0],
+    [3, 1],
+    [-1, 0],
+  ]);
 });

@@ -24,10 +24,10 @@ Deno.test("InsideClients fails open and later clients, and forgets those that ha
   clients.fail(new Error("corrupt"));
   assertEquals(closed.status.failure, null);
   for (const { status } of [open, add()]) {
-    assertEquals([status.ended.aborted, status.failure?.message], [
-      true,
-      "the store has stopped: corrupt",
-    ]);
+    assertEquals(
+      [status.ended.aborted, status.failure?.message],
+      [true, "the store has stopped: corrupt"],
+    );
   }
 });
 

@@ -88,12 +88,10 @@ Deno.test("a store that stops fails the calls of all its clients with the cause"
   await it.erase();
   for (const client of [it.store.client, before, it.store.connect()]) {
     const error = await assertRejects(() => client.put("k", "w", LONG), kvorum.KvorumError);
-    assertEquals([error.name, error.code, error.retryable, error.cause], [
-      "KvorumError",
-      "FAILED_PRECONDITION",
-      false,
-      it.cause,
-    ]);
+    assertEquals(
+      [error.name, error.code, error.retryable, error.cause],
+      ["KvorumError", "FAILED_PRECONDITION", false, it.cause],
+    );
     assertEquals([client.status.state, client.status.ended.reason], ["closed", error]);
   }
   await assertRejects(() => it.store.runDue(), kvorum.KvorumError, CAUSE);

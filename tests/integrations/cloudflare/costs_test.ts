@@ -91,10 +91,7 @@ Deno.test("A Durable Object serves a recipe's steps together", { ignore }, async
     );
     assertEquals([isAllowed, remaining, retryAfterMs], [false, 0, resetAfterMs]);
     assert(resetAfterMs > 0 && resetAfterMs <= 600_000);
-    assertEquals([await run("keys", object), await run("leaseCount", object)], [
-      ["app/limit"],
-      1,
-    ]);
+    assertEquals([await run("keys", object), await run("leaseCount", object)], [["app/limit"], 1]);
     await run("put", object, ["limit", "data"]);
     assertEquals(await run("rateLimits", object, [limit]), ["FAILED_PRECONDITION"]);
   });

@@ -53,9 +53,11 @@ Deno.test("a store on Deno KV moves to PostgreSQL and to a Durable Object", {
 
   await Deno.writeTextFile(`${cwd}/worker.ts`, RESTORING_WORKER);
   const script = await bundleProgram(pathToFileURL(`${cwd}/worker.ts`));
-  await using workerd = await Workerd.start(script, { KVORUM: "KvorumObject" }, {
-    RESTORE_TOKEN: "token",
-  });
+  await using workerd = await Workerd.start(
+    script,
+    { KVORUM: "KvorumObject" },
+    { RESTORE_TOKEN: "token" },
+  );
   const env = { RESTORE_TOKEN: "token", WORKER_URL: workerd.url };
   assertEquals(await shell(UPLOAD, cwd, env), "restored\n");
   await Deno.writeTextFile(`${cwd}/app.ts`, blocksOf("hosts/cloudflare.md", "js")[0]);
@@ -94,9 +96,11 @@ Deno.test("an application and its Deno KV database move to a Worker", {
     return await bundleProgram(pathToFileURL(`${cwd}/${name}`));
   };
   const restoring = await bundle("worker.ts", RESTORING_WORKER);
-  await using workerd = await Workerd.start(restoring, { KVORUM: "KvorumObject" }, {
-    RESTORE_TOKEN: "token",
-  });
+  await using workerd = await Workerd.start(
+    restoring,
+    { KVORUM: "KvorumObject" },
+    { RESTORE_TOKEN: "token" },
+  );
   await shell(UPLOAD, cwd, { RESTORE_TOKEN: "token", WORKER_URL: workerd.url });
   await Deno.writeTextFile(`${cwd}/main.js`, APPLICATION);
   await Deno.writeTextFile(`${cwd}/deno.js`, DENO_GLOBAL);

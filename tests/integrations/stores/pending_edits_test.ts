@@ -23,11 +23,10 @@ Deno.test("a form keeps its unsent edits while its user types, and shows why the
     await type("abc", 3_000);
     assertEquals(view.error, null);
     await type("defgh", 3_000);
-    assertEquals([view.value, view.isPending, view.error?.code], [
-      "abcdefgh",
-      true,
-      "DEADLINE_EXCEEDED",
-    ]);
+    assertEquals(
+      [view.value, view.isPending, view.error?.code],
+      ["abcdefgh", true, "DEADLINE_EXCEEDED"],
+    );
     rig.isCut = () => false;
     await type("ijk", 4_000);
     assertEquals([await read(), view.isPending, view.error], ["abcdefghijk", false, null]);

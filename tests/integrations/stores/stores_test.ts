@@ -227,10 +227,10 @@ Deno.test("lockStore() hands the lock to the next store with a higher token", ()
     assertEquals([second.value, second.isLoading], [null, true]);
     first.unmount();
     await until(() => second.value !== null);
-    assertEquals([first.value.signal.aborted, second.value.token > first.value.token], [
-      true,
-      true,
-    ]);
+    assertEquals(
+      [first.value.signal.aborted, second.value.token > first.value.token],
+      [true, true],
+    );
     second.unmount();
     await until(async () => await countBelow(client, "card/") === 0);
   }));

@@ -7,14 +7,17 @@ async function chunksOf(parts: readonly string[], type: string): Promise<string[
   const left = [...parts];
   const client = new MemoryClient(() =>
     new Response(
-      new ReadableStream({
-        async pull(controller) {
-          await turn();
-          const part = left.shift();
-          if (part === undefined) controller.close();
-          else controller.enqueue(new TextEncoder().encode(part));
+      new ReadableStream(
+        {
+          async pull(controller) {
+            await turn();
+            const part = left.shift();
+            if (part === undefined) controller.close();
+            else controller.enqueue(new TextEncoder().encode(part));
+          },
         },
-      }, { highWaterMark: 0 }),
+        { highWaterMark: 0 },
+      ),
       { headers: { "content-type": type } },
     )
   );

@@ -325,14 +325,17 @@ function endless(text: string) {
   const seen = { parts: 0, isCancelled: false };
   const handler = () =>
     new Response(
-      new ReadableStream({
-        async pull(controller) {
-          await turn();
-          seen.parts++;
-          controller.enqueue(new TextEncoder().encode(text));
+      new ReadableStream(
+        {
+          async pull(controller) {
+            await turn();
+            seen.parts++;
+            controller.enqueue(new TextEncoder().encode(text));
+          },
+          cancel: () => void (seen.isCancelled = true),
         },
-        cancel: () => void (seen.isCancelled = true),
-      }, { highWaterMark: 0 }),
+        { highWaterMark: 0 },
+      ),
       { headers: { "content-type": "application/json" } },
     );
   return { seen, handler };

@@ -47,10 +47,10 @@ Deno.test("BytesExchange grants a body the window that it needs", async () => {
   await using client = await open(({ length }) => echo(uint32(length), null!));
   client.headers(1, post(200_000), false);
   const update = await client.nextOf(WINDOW_UPDATE);
-  assertEquals([update.id, 65_535 + new DataView(update.payload.buffer).getUint32(0) >= 200_000], [
-    1,
-    true,
-  ]);
+  assertEquals(
+    [update.id, 65_535 + new DataView(update.payload.buffer).getUint32(0) >= 200_000],
+    [1, true],
+  );
   for (let i = 0; i < 20; i++) client.data(1, new Uint8Array(10_000), i === 19);
   assertEquals((await readResponse(client))[1], uint32(200_000));
 });

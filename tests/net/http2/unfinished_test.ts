@@ -30,14 +30,17 @@ Deno.test("UnaryExchange times out an incomplete request", async () => {
 
 Deno.test("StreamExchange times out an incomplete message, but never an idle stream", async () => {
   const texts: string[] = [];
-  await using client = await grpcClient({
-    kind: "stream",
-    async handle(call) {
-      for (let bytes = await call.receive(); bytes !== null; bytes = await call.receive()) {
-        texts.push(new TextDecoder().decode(bytes));
-      }
+  await using client = await grpcClient(
+    {
+      kind: "stream",
+      async handle(call) {
+        for (let bytes = await call.receive(); bytes !== null; bytes = await call.receive()) {
+          texts.push(new TextDecoder().decode(bytes));
+        }
+      },
     },
-  }, { limits });
+    { limits },
+  );
   client.headers(1, callFields("/t.T/M"), false);
   for (const sent of ["one", "two"]) {
     client.clock.advance(50_000);
@@ -59,15 +62,18 @@ Deno.test("StreamExchange times out an incomplete message, but never an idle str
 Deno.test("StreamExchange times out messages that the handler does not read", async () => {
   const received: number[] = [];
   const resume: (() => void)[] = [];
-  await using client = await grpcClient({
-    kind: "stream",
-    async handle(call) {
-      for (;;) {
-        await new Promise<void>((resolve) => resume.push(resolve));
-        received.push((await call.receive())!.length);
-      }
+  await using client = await grpcClient(
+    {
+      kind: "stream",
+      async handle(call) {
+        for (;;) {
+          await new Promise<void>((resolve) => resume.push(resolve));
+          received.push((await call.receive())!.length);
+        }
+      },
     },
-  }, { limits });
+    { limits },
+  );
   client.headers(1, callFields("/t.T/M"), false);
   for (const length of [1, 2, 3]) client.data(1, message(new Uint8Array(length)), false);
   for (let i = 0; i < 2; i++) {

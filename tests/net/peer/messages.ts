@@ -14,13 +14,16 @@ const bytes = fc.uint8Array({ maxLength: 40 });
 const text = fc.oneof(fc.string({ unit: "grapheme", maxLength: 20 }), fc.constant("\ufeff"));
 const members = fc.uniqueArray(fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }), { maxLength: 5 })
   .map((ids) => ids.sort((a, b) => (a < b ? -1 : 1)));
-const configuration: fc.Arbitrary<Configuration> = fc.record({
-  voters: members,
-  outgoing: members,
-  learners: members,
-  learnersNext: members,
-  autoLeave: fc.boolean(),
-}, { noNullPrototype: true });
+const configuration: fc.Arbitrary<Configuration> = fc.record(
+  {
+    voters: members,
+    outgoing: members,
+    learners: members,
+    learnersNext: members,
+    autoLeave: fc.boolean(),
+  },
+  { noNullPrototype: true },
+);
 
 const entryParts = fc.record({ term: number, kind: fc.constantFrom(0, 1, 2), data: bytes });
 const append: fc.Arbitrary<Message> = fc.record({
@@ -61,18 +64,22 @@ function plain(type: string, rest: Record<string, fc.Arbitrary<unknown>>) {
 }
 
 const bool = fc.boolean();
-const snapshot = fc.record({ index: number, term: number, configuration }, {
-  noNullPrototype: true,
-});
-const manifest = fc.record({
-  index: number,
-  term: number,
-  configuration,
-  header: bytes,
-  segments: fc.array(fc.record({ id: text, byteLength: number }, { noNullPrototype: true }), {
-    maxLength: 5,
-  }),
-}, { noNullPrototype: true });
+const snapshot = fc.record(
+  { index: number, term: number, configuration },
+  { noNullPrototype: true },
+);
+const manifest = fc.record(
+  {
+    index: number,
+    term: number,
+    configuration,
+    header: bytes,
+    segments: fc.array(fc.record({ id: text, byteLength: number }, { noNullPrototype: true }), {
+      maxLength: 5,
+    }),
+  },
+  { noNullPrototype: true },
+);
 
 /** Any message, with small byte fields and possibly huge numbers. */
 export const anyMessage: fc.Arbitrary<PeerMessage> = fc.oneof(

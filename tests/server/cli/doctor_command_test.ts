@@ -45,10 +45,7 @@ Deno.test("kvorum doctor checks embedded members at their peer URLs, or says tha
   assertMatch(await doctor(), /^Checked 2 of 3 members, .*\nCould not check c: .*--endpoints\n$/);
   // The member is running, so a script that tests `healthy` must raise no alarm.
   const { healthy, unchecked } = JSON.parse(await doctor("--json"));
-  assertEquals({ healthy, uncheckedCount: unchecked.length }, {
-    healthy: true,
-    uncheckedCount: 1,
-  });
+  assertEquals({ healthy, uncheckedCount: unchecked.length }, { healthy: true, uncheckedCount: 1 });
 });
 
 Deno.test("kvorum doctor tells a missing or wrong login from an unreachable member", async () => {

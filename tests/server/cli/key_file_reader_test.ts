@@ -89,10 +89,10 @@ Deno.test("checkKeyFile() stops reading at a value that no server accepts", asyn
     for (; readMib < 100; readMib++) yield new Uint8Array(1_048_576).fill(97);
     yield encodeUtf8('"}]}');
   }
-  assertEquals([await outcomeOf(() => checkKeyFile(read)), readMib], [
-    "entry 2 exceeds the largest request (33554432 bytes), or lacks its closing quote",
-    42,
-  ]);
+  assertEquals(
+    [await outcomeOf(() => checkKeyFile(read)), readMib],
+    ["entry 2 exceeds the largest request (33554432 bytes), or lacks its closing quote", 42],
+  );
 });
 
 Deno.test("an endless input that is no key file is rejected by its start", async () => {

@@ -115,17 +115,16 @@ peer-transport-security: { <<: *tls, allowed-hostname: [] }
 ---
 `);
   const { name, clientPort, clientTls, peerTls, maintenance, notes } = options;
-  assertEquals([name, options.checksDataAtStart, options.snapshotCatchUpEntries], [
-    "last",
-    true,
-    8,
-  ]);
+  assertEquals(
+    [name, options.checksDataAtStart, options.snapshotCatchUpEntries],
+    ["last", true, 8],
+  );
   assertEquals([clientPort.progressIntervalMs, clientPort.http2.pingTimeoutMs], [5_000, 3_000]);
   assertEquals(maintenance.quotaBytes, 2 ** 33);
-  assertEquals([clientTls?.files.rules.hostnames, peerTls?.files.trustedCaFile], [
-    ["a.test"],
-    "ca",
-  ]);
+  assertEquals(
+    [clientTls?.files.rules.hostnames, peerTls?.files.trustedCaFile],
+    [["a.test"], "ca"],
+  );
   assertEquals(notes.filter(({ key }) => key).map((note) => [note.key, note["did-you-mean"]]), [
     ["x-tls", undefined],
     ["client-transport-security.client-cert-auht", "client-cert-auth"],

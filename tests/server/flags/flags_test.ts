@@ -23,10 +23,13 @@ const SPECS: FlagSpec[] = [
 
 Deno.test("parseFlags() accepts every flag syntax that etcd does", () => {
   for (
-    const args of [["--port", "1"], ["--port=1"], ["-port", "1"], ["-port=1"], [
-      "--port=9",
-      "--port=1",
-    ]]
+    const args of [
+      ["--port", "1"],
+      ["--port=1"],
+      ["-port", "1"],
+      ["-port=1"],
+      ["--port=9", "--port=1"],
+    ]
   ) {
     assertEquals(parseFlags(SPECS, args).number("port"), 1, args.join(" "));
   }

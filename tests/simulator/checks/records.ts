@@ -44,10 +44,10 @@ export function faultInRecords(
 function faultInLinks(history: readonly Place[], compactRevision: number): string | null {
   const at = history.length - 1;
   const { segment: { view }, offset } = history[at];
-  const links = [[AT_PREV_MAIN, 1], [
-    AT_JUMP_MAIN,
-    jumpLength(view.getUint32(offset + AT_DEPTH, true)),
-  ]];
+  const links = [
+    [AT_PREV_MAIN, 1],
+    [AT_JUMP_MAIN, jumpLength(view.getUint32(offset + AT_DEPTH, true))],
+  ];
   for (const [field, steps] of links) {
     const wanted = steps > 0 ? history[at - steps]?.main ?? 0 : 0;
     const main = view.getFloat64(offset + field, true);

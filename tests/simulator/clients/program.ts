@@ -196,10 +196,10 @@ export class Program extends Actor {
   async #watch(): Promise<void> {
     // Watch until the end, since expiring leases write after the workloads have stopped.
     while (!this.cluster.isOver) {
-      const watch = this.#client.watch({ all: true }, {
-        startRevision: this.#nextRevision,
-        previous: true,
-      });
+      const watch = this.#client.watch(
+        { all: true },
+        { startRevision: this.#nextRevision, previous: true },
+      );
       try {
         for await (const batch of watch) {
           this.#onBatch(batch);

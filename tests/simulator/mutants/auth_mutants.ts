@@ -168,8 +168,8 @@ export const AUTH_MUTANTS: readonly Mutant[] = [
   {
     name: "a lock queue is left with the member's own rights",
     file: "api/services/key_queue.ts",
-    search: "        caller,\n        requireLeader: false,",
-    replace: "        caller: caller && 1,\n        requireLeader: false,",
+    search: "{ caller, requireLeader: false }",
+    replace: "{ caller: caller && 1, requireLeader: false }",
     caughtBy: [
       "api/auth/stale_rights_test.ts",
       "LockService does not delete a waiter's key once its user may no longer write it",

@@ -132,11 +132,10 @@ export function registerIndexedDbTests(register: Register): void {
     await store.close();
     const again = indexedDbLogStore(name);
     const recovered = await again.open();
-    assertEquals([recovered.incarnation, recovered.identity, recovered.entries.length], [
-      1,
-      null,
-      0,
-    ]);
+    assertEquals(
+      [recovered.incarnation, recovered.identity, recovered.entries.length],
+      [1, null, 0],
+    );
     await again.close();
   });
 

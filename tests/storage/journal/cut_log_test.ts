@@ -116,11 +116,10 @@ for (const [name, newPlace] of Object.entries({ "the file log": onDisk, "Deno KV
     });
     const again = new JournalLogStore(await place.medium());
     const { entries, hardState, notes, incarnation } = await again.open();
-    assertEquals([entries, hardState, notes], [
-      entriesOf(1, 12, 1, 60),
-      hardStateOf(6, 5n, 10),
-      [],
-    ]);
+    assertEquals(
+      [entries, hardState, notes],
+      [entriesOf(1, 12, 1, 60), hardStateOf(6, 5n, 10), []],
+    );
     assertEquals(incarnation, 2);
     await again.append(batchOf(entriesOf(13, 1, 2)));
     await again.close();

@@ -92,11 +92,14 @@ export class MemberChanges {
     if (new Set(changes.map(({ id }) => id)).size < changes.length) {
       return reject("member exists", "Cannot change the members: a member is listed twice");
     }
-    const outcome = this.#raft.proposeConfiguration({
-      changes: changes.map((change) => this.#raftChange(change)),
-      transition: "auto",
-      context: encodeMembershipChanges(changes),
-    }, { force });
+    const outcome = this.#raft.proposeConfiguration(
+      {
+        changes: changes.map((change) => this.#raftChange(change)),
+        transition: "auto",
+        context: encodeMembershipChanges(changes),
+      },
+      { force },
+    );
     switch (outcome) {
       case "accepted":
         return this.#wait();

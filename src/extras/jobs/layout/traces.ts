@@ -122,7 +122,8 @@ export function sweepOldTracesOp(keys: JobKeys, nowMs: number): Operation<unknow
   // A timed item's key begins with the 13 digits of its time, and the first of them is not zero.
   const from = `${keys.items.prefix}1`;
   const to = keys.items.prefix + Math.floor(nowMs - SWEPT_AGE_MS_MIN);
-  return nested([isEmpty(from, to)], [
-    op.delete({ from: keys.traceOf(from), to: keys.traceOf(to) }),
-  ]);
+  return nested(
+    [isEmpty(from, to)],
+    [op.delete({ from: keys.traceOf(from), to: keys.traceOf(to) })],
+  );
 }

@@ -111,10 +111,10 @@ export class CompareClaimer {
         this.#promotionCredit = Math.max(0, this.#promotionCredit - moves.length);
         if (count + limit > budget) break;
         moves = keys.jobsIn(keys.retry, (results.at(-1) as RangeResult).kvs).map(({ id, kv }) =>
-          nested([compare.modRevision(kv.key, "==", kv.modRevision)], [
-            op.delete(kv.key),
-            op.put(keys.readyOf(id), kv.value),
-          ])
+          nested(
+            [compare.modRevision(kv.key, "==", kv.modRevision)],
+            [op.delete(kv.key), op.put(keys.readyOf(id), kv.value)],
+          )
         );
       }
     } catch (error) {

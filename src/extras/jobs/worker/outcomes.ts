@@ -24,11 +24,10 @@ export function outcomeOps(keys: JobKeys, outcome: Outcome): Operation<unknown> 
   const { claim } = outcome;
   const { id, record, hasOnePart } = claim;
   const endClaim = (operations: readonly Operation<unknown>[]) =>
-    nested([isHeld(keys, claim)], [
-      op.delete(keys.claims + id),
-      op.delete(keys.active + id),
-      ...operations,
-    ]);
+    nested(
+      [isHeld(keys, claim)],
+      [op.delete(keys.claims + id), op.delete(keys.active + id), ...operations],
+    );
   if (isLastAttempt(record)) return endClaim(discardOps(keys, id, record));
   if (outcome.type === "done") {
     // Why: the server finds one key in a hash table, but must search its ordered index for a range.

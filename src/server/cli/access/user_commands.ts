@@ -91,13 +91,14 @@ export const USER_COMMANDS: readonly Command[] = [
     name: "user add",
     usage: "NAME[:PASSWORD]",
     help: "Add a user",
-    examples: [["Prompt for the password", "kvorum user add ann"], [
-      "Read the password from a file",
-      "kvorum user add ann < password.txt",
-    ], [
-      "Add a user who authenticates with a client certificate",
-      "kvorum user add backup --no-password",
-    ]],
+    examples: [
+      ["Prompt for the password", "kvorum user add ann"],
+      ["Read the password from a file", "kvorum user add ann < password.txt"],
+      [
+        "Add a user who authenticates with a client certificate",
+        "kvorum user add backup --no-password",
+      ],
+    ],
     flags: [
       INTERACTIVE,
       textFlag("new-user-password", "Password of the new user."),

@@ -134,10 +134,11 @@ export const KV_COMMANDS: readonly Command[] = [
     help: "Read a key or a range of keys",
     description: "With END, reads the keys from KEY up to but excluding END. Prints each key and " +
       "its value on separate lines.",
-    examples: [["Read one key", "kvorum get greeting"], [
-      "List the keys under a prefix",
-      "kvorum get config/ --prefix --keys-only",
-    ], ["Read a key as of revision 2", "kvorum get greeting --rev 2"]],
+    examples: [
+      ["Read one key", "kvorum get greeting"],
+      ["List the keys under a prefix", "kvorum get config/ --prefix --keys-only"],
+      ["Read a key as of revision 2", "kvorum get greeting --rev 2"],
+    ],
     flags: GET_FLAGS,
     run: get,
   },
@@ -148,13 +149,11 @@ export const KV_COMMANDS: readonly Command[] = [
     description:
       "Without VALUE, reads the value from standard input. Put -- before a key or value" +
       " that starts with a dash.",
-    examples: [["Write a value", "kvorum put greeting hello"], [
-      "Write the contents of a file",
-      "kvorum put config/app < app.json",
-    ], [
-      "Write a key that expires with a lease",
-      "kvorum put workers/1 up --lease 694d77aa9e38260f",
-    ]],
+    examples: [
+      ["Write a value", "kvorum put greeting hello"],
+      ["Write the contents of a file", "kvorum put config/app < app.json"],
+      ["Write a key that expires with a lease", "kvorum put workers/1 up --lease 694d77aa9e38260f"],
+    ],
     flags: [...PUT_FLAGS, textFlag("ttl", "Delete the key after this time, such as 60 or 5m.")],
     readsInput: ({ args }) => args.length === 1,
     run: put,
@@ -166,10 +165,10 @@ export const KV_COMMANDS: readonly Command[] = [
     description:
       "With END and --range, deletes the keys from KEY up to but excluding END. Prints the number " +
       "of deleted keys.",
-    examples: [["Delete one key", "kvorum del greeting"], [
-      "Delete every key under a prefix",
-      "kvorum del config/ --prefix",
-    ]],
+    examples: [
+      ["Delete one key", "kvorum del greeting"],
+      ["Delete every key under a prefix", "kvorum del config/ --prefix"],
+    ],
     flags: [
       ...DEL_FLAGS,
       booleanFlag("in-parts", "Delete a range of any size in several requests. Not atomic."),

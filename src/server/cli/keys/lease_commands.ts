@@ -122,10 +122,10 @@ export const LEASE_COMMANDS: readonly Command[] = [
     usage: "ID",
     help: "Keep a lease alive until interrupted",
     description: "In an outage, retries until the lease's TTL has passed, and then exits with 1.",
-    examples: [["Renew until Ctrl-C", "kvorum lease keep-alive 694d77aa9e38260f"], [
-      "Renew once",
-      "kvorum lease keep-alive 694d77aa9e38260f --once",
-    ]],
+    examples: [
+      ["Renew until Ctrl-C", "kvorum lease keep-alive 694d77aa9e38260f"],
+      ["Renew once", "kvorum lease keep-alive 694d77aa9e38260f --once"],
+    ],
     flags: [booleanFlag("once", "Renew once and exit.")],
     run: keepAlive,
   },

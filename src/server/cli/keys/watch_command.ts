@@ -75,10 +75,11 @@ export const WATCH_COMMAND: Command = {
   help: "Stream changes to a key or a range of keys",
   description: "PROGRAM runs once per event, with ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, " +
     "ETCD_WATCH_KEY and ETCD_WATCH_VALUE set. The watch stops if PROGRAM fails.",
-  examples: [["Watch a prefix", "kvorum watch config/ --prefix"], [
-    "Replay from revision 2, then continue live",
-    "kvorum watch greeting --rev 2",
-  ], ["Run a script for each event", "kvorum watch config/app -- ./reload.sh"]],
+  examples: [
+    ["Watch a prefix", "kvorum watch config/ --prefix"],
+    ["Replay from revision 2, then continue live", "kvorum watch greeting --rev 2"],
+    ["Run a script for each event", "kvorum watch config/app -- ./reload.sh"],
+  ],
   flags: [
     ...RANGE_FLAGS,
     numberFlag("rev", "Start at this revision; 0 is the next change."),

@@ -52,8 +52,10 @@ Deno.test("indexedDbDatabase() in Chromium", { ignore: lacks("chromium") }, asyn
 
   await t.step("another tab is elected when the leader's tab closes", async () => {
     const [first, second] = [await newTab("election"), await newTab("election")];
-    const campaign = (name: string, ttlSeconds: number) =>
-      `const session = await kvorum.Session.open(client, { ttlSeconds: ${ttlSeconds} });
+    const campaign = (
+      name: string,
+      ttlSeconds: number,
+    ) => `const session = await kvorum.Session.open(client, { ttlSeconds: ${ttlSeconds} });
       await kvorum.Leadership.campaign(session, "leader", "${name}");
       return (await client.range({ prefix: "leader" })).kvs.map((kv) => kv.text());`;
     // The first session must outlast its campaign, and expires if the tab's close does not release

@@ -8,8 +8,7 @@ import { until } from "../../../support/until.ts";
 import { inPage, serveSite, snapshotTimes, stallBeforeWrite } from "./site.ts";
 
 /** Leads until the tab goes. The TTL outlasts the test, so only a release can end it. */
-const lead = (value: string) =>
-  `await new Promise((leads) => {
+const lead = (value: string) => `await new Promise((leads) => {
     globalThis.leading = kvorum.lead(client, "sync", { value: "${value}", ttlSeconds: 3600 },
       ({ signal }) => new Promise((done) => { leads(); signal.onabort = done; })).catch(String);
   });`;

@@ -39,12 +39,11 @@ function setUp(save) {
     return save(machine, steps) ?? null;
   };
   const fail = (error) => steps.push(error.message);
-  const upkeep = new PagedEngine(machine, { policy: {}, reserve: () => true }, {
-    slices: { finish },
-    saveNow,
-    saveSoon() {},
-    fail,
-  });
+  const upkeep = new PagedEngine(
+    machine,
+    { policy: {}, reserve: () => true },
+    { slices: { finish }, saveNow, saveSoon() {}, fail },
+  );
   return { upkeep, steps, machine };
 }
 

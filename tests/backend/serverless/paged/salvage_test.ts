@@ -275,11 +275,7 @@ Deno.test("salvageStore() saves the keys that a truncated file still holds", asy
 });
 
 Deno.test("salvageStore() stops before a log entry that SQLite cannot read", async () => {
-  const path = await intactFile({ a: "1" }, {
-    b: "2",
-    large: ".".repeat(8_000) + MARKED,
-    c: "3",
-  });
+  const path = await intactFile({ a: "1" }, { b: "2", large: ".".repeat(8_000) + MARKED, c: "3" });
   zeroPageWith(path, "MARKED");
   const { lostEntryCount, backup } = await salvageStore({ database: paged(path) });
   assertEquals([lostEntryCount, await contentOf(backup)], [2, ["a=1", "b=2"]]);

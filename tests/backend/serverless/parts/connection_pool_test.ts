@@ -48,10 +48,12 @@ Deno.test("the pool keeps to its size, sets up once, and reuses the latest conne
   await clock.pass(999);
   query();
   await clock.pass(1);
-  assertEquals(statements.map(({ id, setup }) => [id, setup]), [[0, "SETUP"], [1, "SETUP"], [
-    0,
-    undefined,
-  ], [1, undefined]]);
+  assertEquals(statements.map(({ id, setup }) => [id, setup]), [
+    [0, "SETUP"],
+    [1, "SETUP"],
+    [0, undefined],
+    [1, undefined],
+  ]);
   assertEquals([dials.length, events], [2, ["close 0"]]);
 });
 
@@ -142,9 +144,8 @@ Deno.test("a closed pool rejects all statements, and leaves no connection or tim
     queries.map(({ value }) => `${value}`),
     Array(4).fill("Error: the database is closed"),
   );
-  assertEquals([events.toSorted(), dials[2].signal.aborted, clock.timers], [
-    ["close 1", "drop 0"],
-    true,
-    0,
-  ]);
+  assertEquals(
+    [events.toSorted(), dials[2].signal.aborted, clock.timers],
+    [["close 1", "drop 0"], true, 0],
+  );
 });

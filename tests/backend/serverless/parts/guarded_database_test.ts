@@ -68,11 +68,10 @@ Deno.test("with 16 calls that never end, the database gets one call in 30 s", as
     return calls.length;
   };
   for (let count = 1; count <= 16; count++) assertEquals(await callsAfter(4_000), count);
-  assertEquals([await callsAfter(29_999), await callsAfter(1), await callsAfter(4_000)], [
-    16,
-    17,
-    17,
-  ]);
+  assertEquals(
+    [await callsAfter(29_999), await callsAfter(1), await callsAfter(4_000)],
+    [16, 17, 17],
+  );
   calls[0].resolve();
   calls[1].reject(new Error("late"));
   assertEquals(await callsAfter(0), 18);

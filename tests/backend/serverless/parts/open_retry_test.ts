@@ -24,11 +24,11 @@ function open(
 
 Deno.test("opening retries each second until the caller's, adapter's or default timeout", async () => {
   const adapter = { openTimeoutMs: 4_000 };
-  const cases = [[{ openTimeoutMs: 2_550 }, adapter, 1_550], [{}, adapter, 3_550], [
-    {},
-    {},
-    59_550,
-  ]];
+  const cases = [
+    [{ openTimeoutMs: 2_550 }, adapter, 1_550],
+    [{}, adapter, 3_550],
+    [{}, {}, 59_550],
+  ];
   for (const [options, database, lastMs] of cases) {
     const { clock, startsMs, outcome } = open(options, database);
     for (let step = 0; step < 1_300 && outcome.state === "pending"; step++) await clock.pass(50);

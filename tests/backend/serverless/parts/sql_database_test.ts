@@ -61,19 +61,24 @@ Deno.test("SqlDatabase keeps objects of no bytes, of one row exactly, and of mor
     await store.database.putObject(`${byteLength}`, new Uint8Array(byteLength));
     assertEquals((await store.database.getObjects([`${byteLength}`]))[0]?.length, byteLength);
   }
-  assertEquals([
-    (await store.database.listObjects()).length,
-    store.query('SELECT 1 FROM "kvorum:a:blobs"').length,
-  ], [3, 4]);
+  assertEquals(
+    [
+      (await store.database.listObjects()).length,
+      store.query('SELECT 1 FROM "kvorum:a:blobs"').length,
+    ],
+    [3, 4],
+  );
 });
 
 Deno.test("SqlDatabase replaces the log's table only if that is cheaper, and copies at most 8 entries", async () => {
   for (
-    const [trimmed, kept, drops] of [[2, 0, false], [3, 0, true], [10, 8, false], [11, 8, true], [
-      20,
-      9,
-      false,
-    ]] as const
+    const [trimmed, kept, drops] of [
+      [2, 0, false],
+      [3, 0, true],
+      [10, 8, false],
+      [11, 8, true],
+      [20, 9, false],
+    ] as const
   ) {
     using store = await setUp(trimmed + kept);
     await store.database.trim(trimmed);

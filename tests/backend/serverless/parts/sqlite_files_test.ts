@@ -26,11 +26,10 @@ Deno.test("truncationOf() tells the remains of a database from an unfinished new
   };
   assertEquals([512, 511, 1, 0].map((size) => isTruncated(path, size)), [false, true, true, false]);
   const journal = `${path}-journal`;
-  assertEquals([isTruncated(journal, 0), isTruncated(journal, 28), isTruncated(journal, 28, 1)], [
-    true,
-    false,
-    true,
-  ]);
+  assertEquals(
+    [isTruncated(journal, 0), isTruncated(journal, 28), isTruncated(journal, 28, 1)],
+    [true, false, true],
+  );
 });
 
 Deno.test("only a file that a group shares gets its journal in advance, with its mode", {

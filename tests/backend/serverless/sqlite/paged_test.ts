@@ -186,10 +186,10 @@ Deno.test("a store that opens in memory deletes the pages of an unfinished conve
       await using store = await open(path, { database, onEvent: ({ type }) => events.push(type) });
       assertEquals((await store.client.range({ all: true })).count, 300);
     }
-    assertEquals([pageTables().length, events], [
-      tableCount,
-      isRejected ? ["databaseWarning"] : [],
-    ]);
+    assertEquals(
+      [pageTables().length, events],
+      [tableCount, isRejected ? ["databaseWarning"] : []],
+    );
   }
   await (await open(path)).close();
   await using store = await open(path, { database: owned() });

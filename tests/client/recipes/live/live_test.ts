@@ -42,10 +42,10 @@ Deno.test("liveConfiguration() never takes an invalid setting for its default", 
     const defaults = { port: 80, name: "", any: null };
     await client.put("web/port", "many");
     const error = await assertRejects(() => liveConfiguration(client, "web/", defaults));
-    assertEquals([/"web\/port".*onInvalid/.test(error.message), /many/.test(error.message)], [
-      true,
-      false,
-    ]);
+    assertEquals(
+      [/"web\/port".*onInvalid/.test(error.message), /many/.test(error.message)],
+      [true, false],
+    );
 
     const invalid = [];
     const onInvalid = (_error, { name }) => invalid.push(name);

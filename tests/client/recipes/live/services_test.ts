@@ -137,10 +137,10 @@ Deno.test("registerService() leaves its address to a successor, and returns afte
     await using _first = await registerService(client, "web", "a:1", { metadata: "first" });
     const second = await registerService(client, "web", "a:1", { metadata: "second" });
     await pass(3_000);
-    assertEquals([await listed(client), (await client.get("web/a:1"))!.version], [
-      ["a:1 second"],
-      2,
-    ]);
+    assertEquals(
+      [await listed(client), (await client.get("web/a:1"))!.version],
+      [["a:1 second"], 2],
+    );
     await second.close();
     await pass(2_000);
     await until(async () => (await listed(client)).join() === "a:1 first");
@@ -191,10 +191,10 @@ for (const join of [registerService, Presence.join]) {
       await assertRejects(() => join(client, "web", "b:1"), KvorumError, "space exceeded");
       await client.delete({ prefix: "web/" });
       await pass(30_000);
-      assertEquals({ listed: await listed(client), hasEnded: entry.ended.aborted }, {
-        listed: [],
-        hasEnded: false,
-      });
+      assertEquals(
+        { listed: await listed(client), hasEnded: entry.ended.aborted },
+        { listed: [], hasEnded: false },
+      );
       await disarm(client, { memberId: 1n, type: "NOSPACE" });
       await pass(10_000);
       await until(async () => (await listed(client)).length === 1);

@@ -14,10 +14,7 @@ function turnsOf(count) {
 
 Deno.test("a turn waits for the calls ahead on each of its keys, and takes its place once", async () => {
   const [clock, a, b, both, later] = turnsOf(4);
-  assertEquals([await a.take(["a"], signal), await b.take(["b"], signal)], [
-    false,
-    false,
-  ]);
+  assertEquals([await a.take(["a"], signal), await b.take(["b"], signal)], [false, false]);
   assertEquals([both.contended(["a", "c"]), a.contended(["a", "b"])], [["a"], []]);
   const taking = both.take(["a", "b"], signal);
   const state = watched(taking);

@@ -68,10 +68,10 @@ Deno.test("dueKeysIn() gives up only if both the ranges and the due keys exceed 
   assertEquals(countIn(ALL_KEYS), PAGED_BOUNDS.searchedKeysMax);
   applyOne(machine, putText("z", "", { lease: 1n }));
   assertEquals(countIn(rangeOf("k", "l")), PAGED_BOUNDS.searchedKeysMax);
-  assertEquals([countIn(ALL_KEYS), countIn(rangeOf("k", "l"), rangeOf("z"))], [
-    undefined,
-    undefined,
-  ]);
+  assertEquals(
+    [countIn(ALL_KEYS), countIn(rangeOf("k", "l"), rangeOf("z"))],
+    [undefined, undefined],
+  );
 });
 
 Deno.test("PastCount undoes only the creations and deletions in its interval, up to its moment", () => {

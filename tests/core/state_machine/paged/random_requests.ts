@@ -108,9 +108,12 @@ export class RandomRequests {
     // An open-ended delete and then a put are the only way to change a key twice in one revision.
     if (depth === 0 && prng.chance(0.05)) {
       const key = Uint8Array.of(255, 7, 0);
-      success.splice(0, Infinity, {
-        requestDeleteRange: create(kv.DeleteRangeRequest, { key, rangeEnd: Uint8Array.of(0) }),
-      }, { requestPut: create(kv.PutRequest, { key }) });
+      success.splice(
+        0,
+        Infinity,
+        { requestDeleteRange: create(kv.DeleteRangeRequest, { key, rangeEnd: Uint8Array.of(0) }) },
+        { requestPut: create(kv.PutRequest, { key }) },
+      );
     }
     return { compare: some(1, compare), success, failure: some(4, () => this.#operation(depth)) };
   }

@@ -197,9 +197,10 @@ Deno.test("a bucket with a lock lists its verified backups, and is pruned once t
   assertEquals([await reader.list(), second.deleted], [[first.file, second.file], []]);
   lock(s3, (key) => !key.includes(first.file.name));
   const fourth = await addAt(4);
-  assertEquals([await reader.list(), fourth.deleted], [[second.file, fourth.file], [
-    first.file.name,
-  ]]);
+  assertEquals(
+    [await reader.list(), fourth.deleted],
+    [[second.file, fourth.file], [first.file.name]],
+  );
   lock(s3, (key) => key.includes("probe") || key.includes("T000000005Z"));
   const { file: { name } } = await addAt(5);
   assertEquals(namesIn(s3).sort(), [

@@ -87,10 +87,10 @@ Deno.test(
     tab.token = as("bob");
     network.set("up");
     await sleep(5_000);
-    assertEquals([(await root.get("team/once")).version, write.value.name], [
-      1,
-      "OutcomeUnknownError",
-    ]);
+    assertEquals(
+      [(await root.get("team/once")).version, write.value.name],
+      [1, "OutcomeUnknownError"],
+    );
   }),
 );
 
@@ -193,10 +193,10 @@ Deno.test(
     const tab = await open(as("ann"), { userId: "ann" });
     tab.token = as("bob");
     await sleep(30_000);
-    assertEquals([tab.shown(), await codeOf(tab.client.put("team/1", ""))], [
-      "",
-      "PERMISSION_DENIED",
-    ]);
+    assertEquals(
+      [tab.shown(), await codeOf(tab.client.put("team/1", ""))],
+      ["", "PERMISSION_DENIED"],
+    );
     tab.token = as("ann");
     await sleep(15_000);
     assertEquals(tab.shown(), "ann");

@@ -101,11 +101,10 @@ Deno.test("ScheduleTask starts at once, and catches up on missed runs", () =>
     const task = new ScheduleTask("s", { everySeconds: 1 }, run);
     await task.refresh(client);
     assertEquals(task.dueMs, 0);
-    assertEquals([await task.run(client, new Budget(() => {})), times, task.dueMs], [
-      true,
-      [],
-      1_000,
-    ]);
+    assertEquals(
+      [await task.run(client, new Budget(() => {})), times, task.dueMs],
+      [true, [], 1_000],
+    );
     suspend(30_000);
     assertEquals([await task.run(client, new Budget(() => {})), task.dueMs], [true, 31_000]);
     assertEquals(times, Array.from({ length: 30 }, (_, at) => at + 1));

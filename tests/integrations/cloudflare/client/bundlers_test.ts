@@ -10,8 +10,7 @@ import { Workerd } from "../workerd.ts";
 
 /** Programs that bundle `in.mjs` into `dist/out.mjs`. */
 const BUILDS = {
-  webpack: async () =>
-    `require("${await npmPackage("webpack", "5.114.6")}")({
+  webpack: async () => `require("${await npmPackage("webpack", "5.114.6")}")({
       mode: "production",
       target: "es2022",
       entry: "./in.mjs",
@@ -22,8 +21,10 @@ const BUILDS = {
     }, (error, stats) => {
       if (error || stats.hasErrors()) throw error ?? new Error(stats.toString());
     });`,
-  Vite: async () =>
-    `import("${await npmPackage("vite", "8.4.6")}/dist/node/index.js").then(({ build }) => build({
+  Vite: async () => `import("${await npmPackage(
+    "vite",
+    "8.4.6",
+  )}/dist/node/index.js").then(({ build }) => build({
       build: {
         ssr: "in.mjs",
         minify: true,

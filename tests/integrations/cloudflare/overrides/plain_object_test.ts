@@ -10,12 +10,14 @@ const ORDERS = Array.from(
   { length: 30 },
   (_, at) => ["order", ENDS[at % ENDS.length], at === 0],
 );
-const ALARM_RUNS = [["again", "done"], ["throw", "again", "later"], ["reset", "done"], ["undo"], [
-  "fraction",
-  "fraction",
-  "fraction",
-  "later",
-], ["quit"]];
+const ALARM_RUNS = [
+  ["again", "done"],
+  ["throw", "again", "later"],
+  ["reset", "done"],
+  ["undo"],
+  ["fraction", "fraction", "fraction", "later"],
+  ["quit"],
+];
 
 async function start() {
   const classes = ["PlainHook", "KvorumHook", "PlainOverride", "KvorumOverride", "FailsOnce"];

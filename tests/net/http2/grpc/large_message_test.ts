@@ -141,10 +141,13 @@ for (const kind of ["unary", "stream"] as const) {
 Deno.test("GrpcStreamCall.sendLarge() rejects when the call is cancelled", async () => {
   const { large } = largeMessage();
   const ended = Promise.withResolvers<unknown>();
-  await using client = await grpcClient({
-    kind: "stream",
-    handle: (call) => call.sendLarge(large).then(() => ended.resolve("sent"), ended.resolve),
-  }, { limits: LIMITS });
+  await using client = await grpcClient(
+    {
+      kind: "stream",
+      handle: (call) => call.sendLarge(large).then(() => ended.resolve("sent"), ended.resolve),
+    },
+    { limits: LIMITS },
+  );
   sendRequest(client);
   await takeAll(client);
   client.frame(FrameType.RST_STREAM, 0, 1, uint32(ErrorCode.CANCEL));
@@ -153,14 +156,17 @@ Deno.test("GrpcStreamCall.sendLarge() rejects when the call is cancelled", async
 
 Deno.test("Sender sends a small message ahead of other streams' queued data", async () => {
   const calls: GrpcStreamCall[] = [];
-  await using client = await grpcClient({
-    kind: "stream",
-    async handle(call) {
-      calls.push(call);
-      if (calls.length <= 10) await call.sendLarge(largeMessage().large);
-      else await call.receive();
+  await using client = await grpcClient(
+    {
+      kind: "stream",
+      async handle(call) {
+        calls.push(call);
+        if (calls.length <= 10) await call.sendLarge(largeMessage().large);
+        else await call.receive();
+      },
     },
-  }, { limits: LIMITS });
+    { limits: LIMITS },
+  );
   client.widen(0, 20 * whole.length);
   const socket = Promise.withResolvers<void>();
   client.pipe.stalled = socket.promise;

@@ -109,26 +109,34 @@ Deno.test("serveHttp2Connection() rejects invalid calls with grpc-go's messages"
       "grpc-status: 12",
       'grpc-message: malformed method name: "/Nope"',
     ]],
-    [[...method, ["grpc-encoding", "gzip"]], [
-      "grpc-accept-encoding: identity",
-      "grpc-status: 12",
-      'grpc-message: grpc: Decompressor is not installed for grpc-encoding "gzip"',
-    ]],
-    [[...method, ["grpc-timeout", "1x"]], [
-      ":status: 400",
-      "grpc-status: 13",
-      'grpc-message: malformed grpc-timeout: "1x"',
-    ]],
-    [[...without("content-type"), ["content-type", "application/grpc-web"]], [
-      ":status: 415",
-      "grpc-status: 3",
-      'grpc-message: invalid gRPC request content-type "application/grpc-web"',
-    ]],
-    [[[":method", "PUT"], ...without(":method")], [
-      ":status: 405",
-      "grpc-status: 13",
-      'grpc-message: Received a HEADERS frame with :method "PUT" which should be POST',
-    ]],
+    [
+      [...method, ["grpc-encoding", "gzip"]],
+      [
+        "grpc-accept-encoding: identity",
+        "grpc-status: 12",
+        'grpc-message: grpc: Decompressor is not installed for grpc-encoding "gzip"',
+      ],
+    ],
+    [
+      [...method, ["grpc-timeout", "1x"]],
+      [":status: 400", "grpc-status: 13", 'grpc-message: malformed grpc-timeout: "1x"'],
+    ],
+    [
+      [...without("content-type"), ["content-type", "application/grpc-web"]],
+      [
+        ":status: 415",
+        "grpc-status: 3",
+        'grpc-message: invalid gRPC request content-type "application/grpc-web"',
+      ],
+    ],
+    [
+      [[":method", "PUT"], ...without(":method")],
+      [
+        ":status: 405",
+        "grpc-status: 13",
+        'grpc-message: Received a HEADERS frame with :method "PUT" which should be POST',
+      ],
+    ],
   ];
   await using client = await grpcClient(echo);
   let id = 1;

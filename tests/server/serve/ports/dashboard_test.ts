@@ -93,10 +93,10 @@ Deno.test("withDashboard() explains how to build a missing site", async () => {
   const site = await setUp();
   await Deno.remove(`${site.directory}/cluster.html`);
   const response = await site.get("/");
-  assertEquals([response.status, response.headers.get("content-type")], [
-    404,
-    "text/html; charset=utf-8",
-  ]);
+  assertEquals(
+    [response.status, response.headers.get("content-type")],
+    [404, "text/html; charset=utf-8"],
+  );
   const text = await response.text();
   assertStringIncludes(text, "deno task build");
   // The policy allows only the page's style, and the script that polls for the build.

@@ -180,10 +180,10 @@ Deno.test("SecureFolder.renew() replaces a certificate issued with a wrong clock
     assert(Date.parse(validFrom) < nowMs && nowMs < Date.parse(validTo), `${year}`);
   }
   const authority = new X509Certificate(cert);
-  assertEquals([authority.validFromDate.getUTCFullYear(), authority.validToDate.getUTCFullYear()], [
-    1970,
-    9999,
-  ]);
+  assertEquals(
+    [authority.validFromDate.getUTCFullYear(), authority.validToDate.getUTCFullYear()],
+    [1970, 9999],
+  );
 });
 
 Deno.test("SecureFolder.renew() replaces a certificate without its CA's key identifier", async () => {

@@ -12,10 +12,7 @@ function processTerm(term) {
   if (common.split(" ").includes(word)) return null;
   // A pasted error has addresses and sizes. Only the statuses of HTTP say something.
   if (/^\d+$/.test(word) && !/^[45]\d\d$/.test(word)) return null;
-  const usual = new Map([["postgres", "postgresql"], ["s3", "bucket"], [
-    "db",
-    "databas",
-  ]]);
+  const usual = new Map([["postgres", "postgresql"], ["s3", "bucket"], ["db", "databas"]]);
   if (usual.has(word)) return usual.get(word);
   if (word.length <= 3) return word;
   return word.replace(/ies$|ied$/, "y").replace(/([^s])s$/, "$1")

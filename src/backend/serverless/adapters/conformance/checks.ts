@@ -153,10 +153,10 @@ export const CHECKS: Record<string, Check> = {
       assertEquals(results.toSorted(), [false, true]);
       assertEquals(await b.readSnapshot(), pointer(generation, `m${results.indexOf(true)}`));
     }
-    assertEquals([await a.publishSnapshot(pointer(1)), await a.publishSnapshot(pointer(2))], [
-      false,
-      false,
-    ]);
+    assertEquals(
+      [await a.publishSnapshot(pointer(1)), await a.publishSnapshot(pointer(2))],
+      [false, false],
+    );
   },
 
   async "objects of any size are written, listed and deleted"(a, b) {
