@@ -29,6 +29,7 @@ import {
   targetOf,
   truncationOf,
 } from "./files.ts";
+import { scrub } from "./scrub.ts";
 import { requireFlock } from "./flock.ts";
 import { LockFile } from "./lock_file.ts";
 import { commit, isBusy, LOCK_WAIT_MS_MAX, rollBack } from "./locks.ts";
@@ -159,18 +160,31 @@ export class FileDriver implements SoleSqlDriver {
     }
   }
 
-  /** Rewrites the file without its free pages. It blocks the process, and locks out all others. */
+  /**
+   * Rewrites the file without deleted data, and returns its free pages if it holds only Kvorum's
+   * tables. It blocks the process, and locks out all others.
+   */
   async shrink(): Promise<void> {
-    // Safety: VACUUM may renumber the rows of an application's tables, and would lock it out too.
-    const isWorthwhile = await this.transaction(
+    // Safety: VACUUM may renumber the rows of an application's tables.
+    const isOwn = await this.transaction(
       "read",
       (query) =>
-        (freePageCount(query) > 0 || !vacuumsInSteps(query)) &&
         query("SELECT 1 FROM sqlite_master WHERE tbl_name NOT GLOB 'kvorum:*'").length === 0,
     );
-    if (!isWorthwhile) return;
     const vacuum = () => this.#whileLocked("write", () => this.#vacuum());
-    if (!await this.#retryWhileBusy(vacuum)) await this.#vacuumInSteps();
+    if (isOwn && await this.#retryWhileBusy(vacuum)) return;
+    if (isOwn) await this.#vacuumInSteps();
+    await this.#retryWhileBusy(() => this.#whileLocked("write", () => this.#scrub()));
+  }
+
+  /** Does nothing without room for a copy, because `shrink` is also how a full disk recovers. */
+  #scrub(): void {
+    const connection = this.#connection!;
+    try {
+      this.#run(connection, "write", () => scrub(connection));
+    } catch (error) {
+      if (!mayLackRoom(error)) throw error;
+    }
   }
 
   /**
@@ -187,9 +201,7 @@ export class FileDriver implements SoleSqlDriver {
       connection.exec("VACUUM");
       return true;
     } catch (error) {
-      const message = messageOf(error);
-      const mayLackRoom = REJECTED.test(message) || IO_ERROR.test(message);
-      if (VACUUM_FORBIDDEN.test(message) || hasSteps && mayLackRoom) return false;
+      if (VACUUM_FORBIDDEN.test(messageOf(error)) || hasSteps && mayLackRoom(error)) return false;
       throw error;
     } finally {
       connection.exec("PRAGMA busy_timeout = 0");
@@ -385,6 +397,11 @@ export class FileDriver implements SoleSqlDriver {
     const problem = lackOfSpace(this.path, this.#boundBytes + COMMIT_OVERHEAD_BYTES);
     if (problem !== null) throw new DatabaseRejectedError(`SQLite cannot write: ${problem}`);
   }
+}
+
+function mayLackRoom(error: unknown): boolean {
+  const message = messageOf(error);
+  return REJECTED.test(message) || IO_ERROR.test(message);
 }
 
 function freePageCount(query: Query): number {
