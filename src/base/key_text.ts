@@ -8,6 +8,8 @@ const SEQUENCE =
   /[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f])[\x80-\xbf]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}|[^]/g;
 /** Characters that are invisible, reorder text, or stand for malformed bytes. */
 const HIDDEN = /[\p{C}\p{Z}\uFFFD]/u;
+/** Those of them that text can do without. Emoji and some scripts need the two joiners. */
+const MISLEADING = /(?![\u200C\u200D])[\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /**
  * Writes a key as text. Malformed bytes, invisible characters and a space at either end become
@@ -21,6 +23,14 @@ export function keyToText(key: Uint8Array): string {
     const character = decodeUtf8(bytes);
     return HIDDEN.test(character) ? toHex(bytes).replace(/../g, "\\x$&") : character;
   });
+}
+
+/**
+ * Escapes, as in a key, the characters with which a cell could reverse or break its row, or hide a
+ * difference. All others stay, so the result does not name exactly one text.
+ */
+export function escapeMisleading(text: string): string {
+  return text.replace(MISLEADING, (character) => keyToText(encodeUtf8(character)));
 }
 
 /** The inverse of {@linkcode keyToText}. A backslash that starts no escape stands for itself. */

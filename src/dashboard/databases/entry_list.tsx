@@ -1,5 +1,6 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { escapeMisleading } from "../../base/key_text.ts";
 import type { KeyValue, KvorumClient } from "../../client/mod.ts";
 import { concatBytes, keyAfter } from "../../base/bytes.ts";
 import {
@@ -101,10 +102,10 @@ export function EntryList({ client, name, onRead }: EntryListProps): VNode {
         {entries.map(({ key, value }) => (
           <div key={key}>
             <dt>
-              <code>{key}</code>
+              <code>{escapeMisleading(key)}</code>
             </dt>
             <dd>
-              <pre>{value}</pre>
+              <pre>{escapeMisleading(value)}</pre>
             </dd>
           </div>
         ))}

@@ -1,5 +1,6 @@
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { escapeMisleading } from "../../base/key_text.ts";
 import type { JobInfo, JobState, Queue } from "../../client/mod.ts";
 import { Editor } from "../editor/editor.tsx";
 import { formatsOf, formatValue, previewOf } from "../keys/value_format.ts";
@@ -157,12 +158,12 @@ function JobDetails({ job }: { readonly job: JobInfo }): VNode {
           <code>{previewOf(value) || "(empty payload)"}</code>
         </summary>
         {payload !== null && <Editor {...payload} label="Payload" />}
-        {isOpen && stack !== undefined && <pre class="job-error">{stack}</pre>}
+        {isOpen && stack !== undefined && <pre class="job-error">{escapeMisleading(stack)}</pre>}
       </details>
-      {error !== undefined && <pre class="job-error">{error}</pre>}
-      {cause !== undefined && <pre class="job-error">Caused by: {cause}</pre>}
+      {error !== undefined && <pre class="job-error">{escapeMisleading(error)}</pre>}
+      {cause !== undefined && <pre class="job-error">Caused by: {escapeMisleading(cause)}</pre>}
       <ul class="facts">
-        <li>{jobId ?? id}</li>
+        <li>{escapeMisleading(jobId ?? id)}</li>
         <li>{job.state}</li>
         <li>{plural(attempts, "attempt")}</li>
         {priority !== undefined && <li>priority {priority}</li>}

@@ -4,6 +4,7 @@
  */
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { escapeMisleading } from "../../base/key_text.ts";
 import { type JobState, type KvorumClient, Queue } from "../../client/mod.ts";
 import type { PageProps } from "../page_props.ts";
 import { editableRanges, readableRanges } from "../session/permitted_ranges.ts";
@@ -88,7 +89,7 @@ export function JobsPage({ client, principal, params }: PageProps): VNode {
       {queue !== null && (
         <section aria-labelledby="jobs-title">
           <h2 id="jobs-title">
-            {STATES[state]} jobs of <span class="key-name">{name}</span>
+            {STATES[state]} jobs of <span class="key-name">{escapeMisleading(name)}</span>
           </h2>
           <JobList
             key={`${state} ${name}`}

@@ -1,4 +1,5 @@
 import type { VNode } from "preact";
+import { escapeMisleading } from "../../base/key_text.ts";
 import type { RecordedChange } from "../../client/mod.ts";
 
 /** A time in the reader's zone. Its tooltip has the exact one. */
@@ -13,7 +14,7 @@ export function Author({ at, by }: Pick<RecordedChange, "at" | "by">): VNode | n
     <span class="author">
       <Time at={at} /> {by !== "" && (
         <>
-          by <bdi>{by}</bdi>
+          by <bdi>{escapeMisleading(by)}</bdi>
         </>
       )}
     </span>

@@ -1,4 +1,5 @@
 import type { VNode } from "preact";
+import { escapeMisleading } from "../../base/key_text.ts";
 import { formatBytes } from "../../base/format_bytes.ts";
 import type { MemberView } from "./member_view.ts";
 import { formatCount } from "../ui/units.ts";
@@ -59,14 +60,18 @@ function Row({ member, isSelected }: RowProps) {
     : state;
   return (
     <tr aria-current={isSelected}>
-      <th scope="row" class={state}>{fullName}</th>
+      <th scope="row" class={state}>{escapeMisleading(fullName)}</th>
       <td>{isRunning ? role : problem}</td>
       <td class="number" data-label="term">{term}</td>
       <td class="number" data-label="applied">{appliedIndex}</td>
       <td class="number" data-label="lag">{isRunning ? formatCount(lagEntries) : "–"}</td>
       <td class="number" data-label="size">{dbBytes === null ? "–" : formatBytes(dbBytes)}</td>
       <td class="number" data-label="read replicas">{member.readReplicaCount ?? "–"}</td>
-      <td>{url === "" ? "in this browser" : <a href={`${url.replace(/\/$/, "")}/`}>{url}</a>}</td>
+      <td>
+        {url === ""
+          ? "in this browser"
+          : <a href={`${url.replace(/\/$/, "")}/`}>{escapeMisleading(url)}</a>}
+      </td>
     </tr>
   );
 }

@@ -1,4 +1,5 @@
 import type { ComponentChildren, VNode } from "preact";
+import { escapeMisleading } from "../../base/key_text.ts";
 
 interface TableProps {
   readonly label: string;
@@ -17,7 +18,11 @@ export function Table({ label, headings, rows }: TableProps): VNode | null {
       <tbody>
         {rows.map((cells, row) => (
           <tr key={row}>
-            {cells.map((text, i) => <td key={i} data-label={headings[i]}>{text}</td>)}
+            {cells.map((cell, i) => (
+              <td key={i} data-label={headings[i]}>
+                {typeof cell === "string" ? escapeMisleading(cell) : cell}
+              </td>
+            ))}
           </tr>
         ))}
       </tbody>

@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { textToKey } from "../../base/key_text.ts";
+import { escapeMisleading, textToKey } from "../../base/key_text.ts";
 import {
   type Access,
   type KeyRange,
@@ -64,7 +64,7 @@ export function RoleCard({ role, client, isBusy, onChange }: RoleCardProps): VNo
   );
   return (
     <li aria-label={`Role ${name}`}>
-      <h3>{name}</h3>
+      <h3>{escapeMisleading(name)}</h3>
       <div class="chips">
         {permissions.map((permission) => (
           <Chip

@@ -1,5 +1,6 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { escapeMisleading } from "../../base/key_text.ts";
 import { type KvorumClient, Users } from "../../client/mod.ts";
 import { Chip } from "../ui/chip.tsx";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
@@ -34,7 +35,7 @@ export function UserRow(props: UserRowProps): VNode {
   });
   return (
     <li>
-      <strong>{name}</strong>
+      <strong>{escapeMisleading(name)}</strong>
       <span class="chips">
         {roles.map((role) => (
           <Chip
@@ -43,7 +44,7 @@ export function UserRow(props: UserRowProps): VNode {
             disabled={isBusy}
             onRemove={() => onChange(() => users.revoke(name, role))}
           >
-            {role}
+            {escapeMisleading(role)}
           </Chip>
         ))}
         {others.length > 0 && (
@@ -54,7 +55,9 @@ export function UserRow(props: UserRowProps): VNode {
               onChange={({ currentTarget }) => setChoice(currentTarget.value)}
             >
               <option value="">Grant a role</option>
-              {others.map((role) => <option key={role} value={role}>{role}</option>)}
+              {others.map((role) => (
+                <option key={role} value={role}>{escapeMisleading(role)}</option>
+              ))}
             </select>
             {chosen !== "" && (
               <button

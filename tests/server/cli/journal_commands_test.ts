@@ -2,6 +2,7 @@ import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { LocalMember } from "../../support/local_member.ts";
 import { ServedMember } from "../../support/served_member.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
+import { formatTable } from "../../../src/server/cli/io/output.ts";
 import { CliRunner } from "./fake_terminal.ts";
 
 /** The member's wall clock is a second after 09:00 for each revision. */
@@ -97,3 +98,23 @@ Deno.test("kvorum revert rejects a missing or ambiguous target", () =>
     assertStringIncludes(await cli.fails("revert f/ --yes"), "--to needs");
     assertStringIncludes(await cli.fails("revert f/ --to 1 --json"), "--yes or --dry-run");
   }));
+
+Deno.test("kvorum history and revert escape the characters that would reverse or break a row", () =>
+  withCli(async (cli) => {
+    for (const line of ["journal on f/", "put f/a a\u202Eb\u2028c", "put f/a 👩\u200D💻"]) {
+      await cli.succeeds(line);
+    }
+    for (const line of ["history f/a", "history f/ --prefix", "revert f/ --to 2 --yes"]) {
+      const table = await cli.succeeds(line);
+      assertStringIncludes(table, String.raw`a\xe2\x80\xaeb\xe2\x80\xa8c`);
+      assertStringIncludes(table, "👩\u200D💻");
+    }
+  }));
+
+Deno.test("formatTable() escapes every cell, and aligns the escaped text", () => {
+  const rows = [["ann\u202E", { text: "a\nb\u2066", style: "plain" }]];
+  assertEquals(formatTable(["BY", "VALUE"], rows, false).split("\n"), [
+    "BY               VALUE",
+    String.raw`ann\xe2\x80\xae  a b\xe2\x81\xa6`,
+  ]);
+});

@@ -1,5 +1,6 @@
 import { concatBytes } from "../../../base/bytes.ts";
 import { formatId } from "../../../base/ids.ts";
+import { escapeMisleading } from "../../../base/key_text.ts";
 import type { KeyValue, KvorumError } from "../../../client/mod.ts";
 import { type HostCondition, reportsHostCondition } from "../../../proto/conditions.ts";
 
@@ -67,9 +68,9 @@ export function styled(text: string, style: Style, hasColour: boolean): string {
     : text;
 }
 
-/** Removes the control characters that a terminal would act on. */
+/** Removes the control characters that a terminal would act on, and escapes invisible ones. */
 export function printable(text: string): string {
-  return text.replace(/\p{Cc}/gu, " ");
+  return escapeMisleading(text.replace(/\p{Cc}/gu, " "));
 }
 
 /** A cell of a table. */
@@ -95,8 +96,9 @@ export function formatTable(
   return lines.join("\n");
 }
 
+/** Safety: a cell may hold a client's text, which must not imitate or reverse a row. */
 function textOf(cell: Cell): string {
-  return typeof cell === "string" ? cell : cell.text;
+  return printable(typeof cell === "string" ? cell : cell.text);
 }
 
 /** Advice for the errors of a server. */

@@ -1,14 +1,12 @@
 /** How the commands of history and journals print values, times and authors. */
 import { toText } from "../../../client/data.ts";
-import { printable } from "../io/output.ts";
 
 /** A table shows this much of a value. It keeps all rows in memory, to align them. */
 export const SHOWN_BYTES_MAX = 1_024;
 
-/** The start of a value, on one line. */
+/** The start of a value, for a table. */
 export function valueCell(value: Uint8Array): string {
-  // Safety: a line break in a value must not imitate another row.
-  const text = printable(toText(value.subarray(0, SHOWN_BYTES_MAX)));
+  const text = toText(value.subarray(0, SHOWN_BYTES_MAX));
   if (value.length <= SHOWN_BYTES_MAX) return text;
   // The cut may have split the last character.
   return `${text.replace(/\uFFFD$/, "")}… (${value.length} bytes)`;
@@ -18,7 +16,7 @@ export function valueCell(value: Uint8Array): string {
 export function authorCells(
   { at, by }: { readonly at: Date | null; readonly by: string },
 ): string[] {
-  return [at?.toISOString() ?? "-", printable(by) || "-"];
+  return [at?.toISOString() ?? "-", by || "-"];
 }
 
 /** A revision, and its time if that is known. */
