@@ -22,10 +22,8 @@ import {
 } from "../../../host/backups/destination.ts";
 import type { FileContent } from "../../../host/backups/file_content.ts";
 import { historyOf } from "../../../host/backups/histories.ts";
-import { PLATFORM_CLOCK as clock } from "../../../platform/clock.ts";
 import { PLATFORM_PRNG as prng } from "../../../platform/prng.ts";
 import type { Bucket } from "../bucket.ts";
-import { RetryingBucket } from "../retrying_bucket.ts";
 import { S3Bucket } from "../s3_bucket.ts";
 import type { S3Settings } from "../s3_settings.ts";
 import { S3LargeObjects } from "./s3_large_objects.ts";
@@ -35,6 +33,8 @@ const MARKER = ".unverified";
 const OVERRIDE = ".verified";
 /** The start of every backup's name. The bucket may hold many other objects. */
 const NAME_START = "kvorum-";
+/** How long a probe or a listing is retried. Its failure discards no work, and must show soon. */
+const CHECK_RETRY_MS = 10_000;
 
 /** Opens a destination on a server with S3's API. */
 export function s3Destination(
@@ -49,9 +49,7 @@ export function s3Destination(
 /** Implements {@linkcode Destination}. */
 export class BucketDestination implements Destination {
   readonly #url: string;
-  /** For the requests that `#transfers` retries. */
-  readonly #plain: Bucket;
-  /** For checks and listings, whose failure discards no work and must show soon. */
+  /** Makes one attempt of each request, which `#transfers` retries. */
   readonly #bucket: Bucket;
   readonly #transfers: Transfers;
   /** The names in the last listing. */
@@ -67,8 +65,7 @@ export class BucketDestination implements Destination {
     signal: AbortSignal,
   ) {
     this.#url = url;
-    this.#plain = bucket;
-    this.#bucket = new RetryingBucket({ bucket, clock, prng });
+    this.#bucket = bucket;
     this.#transfers = new Transfers(objects, signal);
   }
 
@@ -78,11 +75,12 @@ export class BucketDestination implements Destination {
 
   async checkWritable(): Promise<DestinationTraits> {
     try {
-      await this.#bucket.put(PROBE_NAME, encodeUtf8(PROBE_NAME));
+      await this.#check(() => this.#bucket.put(PROBE_NAME, encodeUtf8(PROBE_NAME)));
     } catch (error) {
       // A lock also refuses to replace the object of an earlier check.
       const isLocked = error instanceof DatabaseRejectedError &&
-        await this.#bucket.get(PROBE_NAME) !== null && !await this.#deleteOwn(PROBE_NAME);
+        await this.#check(() => this.#bucket.get(PROBE_NAME)) !== null &&
+        !await this.#deleteOwn(PROBE_NAME);
       if (isLocked) return { refusesDeletes: true };
       throw error;
     }
@@ -152,7 +150,7 @@ export class BucketDestination implements Destination {
     const deleted: string[] = [];
     for (const { name } of drafts.filter((draft) => supersedes(backup, draft))) {
       if (this.#isHidden(name)) {
-        const marker = await this.#bucket.get(name + MARKER);
+        const marker = await this.#check(() => this.#bucket.get(name + MARKER));
         if (marker === null) continue;
         await this.#transfers.abortUpload({ key: name, id: decodeUtf8(marker.bytes) });
       }
@@ -166,8 +164,12 @@ export class BucketDestination implements Destination {
     this.#transfers.close();
   }
 
+  #check<T>(request: () => Promise<T>): Promise<T> {
+    return this.#transfers.retry(request, CHECK_RETRY_MS);
+  }
+
   async #readNames(): Promise<void> {
-    const listed = await this.#bucket.list(NAME_START);
+    const listed = await this.#check(() => this.#bucket.list(NAME_START));
     this.#names = new Set(listed.map(({ name }) => NAME_START + name));
   }
 
@@ -185,7 +187,7 @@ export class BucketDestination implements Destination {
   }
 
   async #exists(key: string): Promise<boolean> {
-    const listed = await this.#transfers.retry(() => this.#plain.list(key));
+    const listed = await this.#transfers.retry(() => this.#bucket.list(key));
     return listed.some(({ name }) => name === "");
   }
 
@@ -198,7 +200,7 @@ export class BucketDestination implements Destination {
   /** Writes an object with a unique name. If a response is lost, a lock refuses the retry. */
   async #putOwn(key: string, text: string): Promise<void> {
     try {
-      await this.#transfers.retry(() => this.#plain.put(key, encodeUtf8(text)));
+      await this.#transfers.retry(() => this.#bucket.put(key, encodeUtf8(text)));
     } catch (error) {
       if (!(error instanceof DatabaseRejectedError && await this.#exists(key))) throw error;
     }
@@ -217,6 +219,6 @@ export class BucketDestination implements Destination {
   }
 
   #deleteObject(key: string): Promise<void> {
-    return this.#transfers.retry(() => this.#plain.delete(key));
+    return this.#transfers.retry(() => this.#bucket.delete(key));
   }
 }

@@ -98,8 +98,8 @@ export class Transfers {
   }
 
   /** Repeats a request through a short outage. After a cancellation, it has one attempt. */
-  async retry<T>(request: () => Promise<T>): Promise<T> {
-    const endMs = PLATFORM_CLOCK.nowMs() + RETRY_FOR.durationMs;
+  async retry<T>(request: () => Promise<T>, durationMs = RETRY_FOR.durationMs): Promise<T> {
+    const endMs = PLATFORM_CLOCK.nowMs() + durationMs;
     return await retrying(request, async (error, retries) => {
       this.#signal.throwIfAborted();
       const isPermanent = error instanceof DatabaseRejectedError ||

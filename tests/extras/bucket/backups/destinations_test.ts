@@ -39,6 +39,15 @@ Deno.test("addBackup() uploads in parts, retries one, and reads any bytes back i
   assert(equalBytes(s3.objects.get(`prod/${file.name}`).bytes, concatBytes(pieces)));
 });
 
+fullSizeTest("a bucket's probe and listing outlast four seconds of 503", async () => {
+  await using s3 = new FakeS3();
+  using bucket = open(s3);
+  const endMs = performance.now() + 4_000;
+  s3.intercept = () => performance.now() < endMs ? s3Error(503, "SlowDown") : undefined;
+  const [traits, listed] = await Promise.all([bucket.checkWritable(), bucket.list()]);
+  assertEquals({ traits, listed }, { traits: { refusesDeletes: false }, listed: [] });
+});
+
 Deno.test("addBackup() keeps the old backup, and not the new, if the stored bytes differ", async () => {
   await using s3 = new FakeS3();
   using bucket = open(s3);
