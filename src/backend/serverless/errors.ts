@@ -139,8 +139,8 @@ export function fallsBehind(kind: string): DatabaseUnavailableError {
 
 /** The error for a read of a database that another may have replaced. */
 export function deposedError(kind: string): DatabaseUnavailableError {
-  const problem = "the server is read-only, so it may be a deposed primary with outdated data; " +
-    "only serializable reads are served";
+  const problem = "the server is read-only, as a provider makes a full database; it may be a " +
+    "deposed primary too, so only serializable reads are served";
   return new DatabaseUnavailableError(kind, new Error(problem), problem);
 }
 

@@ -162,6 +162,22 @@ Deno.test("postgresDatabase() on a database that others use too", { ignore }, as
     await until(() => store.client.put("k", "new").then(() => true, () => false));
   });
 
+  await t.step("resumes behind a pooler once a database is no longer read-only", async () => {
+    const pooled = await server.startPooler();
+    await using store = await open(pooled, { name: "pooled" });
+    await store.client.put("k", "v");
+    const writable = `${server.socketUrl()}?options=-cdefault_transaction_read_only%3Doff`;
+    const read = () => store.client.get("k", { deadlineMs: 2_000 });
+    for (const resume of [read, () => store.client.put("k", "new")]) {
+      await server.sql("ALTER DATABASE postgres SET default_transaction_read_only = on");
+      await server.sql(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+        WHERE datname = 'postgres' AND pid <> pg_backend_pid()`);
+      await until(() => read().then(() => false, (error) => /a full database/.test(error.message)));
+      await server.sql("ALTER DATABASE postgres RESET default_transaction_read_only", writable);
+      await until(() => resume().then(() => true, () => false));
+    }
+  });
+
   await t.step("creates no second store after a change of the search path", async () => {
     const url = (await createDatabase("moved"))("owner");
     await using before = await open(url);

@@ -17,6 +17,7 @@ export const SqlState = {
   UndefinedTable: "42P01",
   InvalidSchema: "3F000",
   LockTimeout: "55P03",
+  Terminated: "57P01",
 } as const;
 
 const WRONG_PASSWORD = "PostgreSQL password authentication failed";

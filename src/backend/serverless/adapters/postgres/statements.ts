@@ -51,6 +51,24 @@ function startsWithId(parameter: string): string {
   return `substring(bytes FROM 2 FOR length(${parameter}::bytea)) = ${parameter}`;
 }
 
+/**
+ * Tells whether the server is a standby. It also ends its own session if that is read-only only by
+ * a default of its database or role which has since been removed: a session keeps the defaults of
+ * its start, and a pooler keeps the session.
+ *
+ * Why not `SET`: that would also override a later read-only setting of the whole server.
+ */
+export const CHECK_SESSION = `SELECT pg_is_in_recovery() AS is_standby, (
+  SELECT pg_terminate_backend(pg_backend_pid()) FROM pg_settings
+  WHERE name = 'default_transaction_read_only' AND setting = 'on'
+    AND source IN ('global', 'database', 'user', 'database user') AND NOT coalesce((
+      SELECT split_part(config, '=', 2)::boolean
+      FROM pg_db_role_setting, unnest(setconfig) AS config
+      WHERE starts_with(config, 'default_transaction_read_only=')
+        AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+        AND setrole IN (0, (SELECT oid FROM pg_roles WHERE rolname = session_user))
+      ORDER BY setrole DESC, setdatabase DESC LIMIT 1), false))`;
+
 /** The name of a statement. */
 export type StatementName =
   | "addStore"
