@@ -7,7 +7,7 @@ const NAME = new RegExp(
 );
 const TIME_PARTS = /^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)(\d{3})Z$/;
 /** Synchronized clocks differ by less, so a file that is further ahead shows a wrong clock. */
-const CLOCK_SKEW_MS_MAX = 10_000;
+export const CLOCK_SKEW_MS_MAX = 10_000;
 
 /** A host's own schedule, or `kvorum snapshot backup`. */
 export type Writer = "automatic" | "manual";

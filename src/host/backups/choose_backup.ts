@@ -1,14 +1,14 @@
 import { CommandError } from "../../base/command_error.ts";
 import { formatId } from "../../base/ids.ts";
-import { type BackupFile, isFuture } from "./backup_file.ts";
+import { type BackupFile, CLOCK_SKEW_MS_MAX, isFuture } from "./backup_file.ts";
 import { historiesOf } from "./histories.ts";
 
 /**
  * The backup that a user who names only a destination must mean: the newest one.
  *
- * Safety: this never guesses. A restore creates a new cluster, whose backups then lie beside the
- * old one's. A cluster that restarts empty keeps its ID, so its newest backup may lack the data.
- * After a wrong clock, the file with the latest date may be the oldest.
+ * Safety: this never guesses. Of several clusters, it takes only one that continues the others, as
+ * a restored one does. A cluster that restarts empty keeps its ID, so its newest backup may lack
+ * the data. After a wrong clock, the file with the latest date may be the oldest.
  *
  * @param listed Oldest first.
  * @param locationOf How the user names a file.
@@ -20,7 +20,8 @@ export function chooseBackup(
   wallMs: number,
   locationOf: (name: string) => string,
 ): BackupFile | null {
-  const histories = historiesOf(listed);
+  const current = successorAmong(listed) ?? listed;
+  const histories = historiesOf(current).map(withoutSimultaneous);
   const candidates = histories.flatMap((files) => {
     const highest = files.reduce((best, file) => file.revision >= best.revision ? file : best);
     const lastBeforeRestarts = files.filter((_, at) => files[at + 1]?.followsRestart ?? true);
@@ -30,7 +31,7 @@ export function chooseBackup(
   });
   const hasFuture = listed.some(({ timeMs }) => isFuture(timeMs, wallMs));
   if (candidates.length <= 1 && !hasFuture) return candidates[0] ?? null;
-  const clusterCount = new Set(listed.map(({ clusterId }) => clusterId)).size;
+  const clusterCount = new Set(current.map(({ clusterId }) => clusterId)).size;
   const cause = clusterCount > 1
     ? `the destination has backups of ${clusterCount} clusters`
     : histories.length > 1
@@ -42,6 +43,37 @@ export function chooseBackup(
     : "a backup has a lower revision than an earlier one, as after a cluster has restarted empty";
   const lines = candidates.map((file) => `  ${locationOf(file.name)} (${describeBackup(file)})`);
   throw new CommandError(`Cannot choose a backup: ${cause}. Name one of:\n${lines.join("\n")}`);
+}
+
+/**
+ * The backups of the cluster whose backups all follow the others', in both time and revision. A
+ * restore skips revisions, whereas a store that has started empty begins below the old one.
+ */
+function successorAmong(listed: readonly BackupFile[]): readonly BackupFile[] | null {
+  const { own = [], others = [] } = Object.groupBy(
+    listed,
+    ({ clusterId }) => clusterId === listed.at(-1)!.clusterId ? "own" : "others",
+  );
+  const lowest = own.reduce((least, { revision }) => Math.min(least, revision), Infinity);
+  const isFollowed = ({ timeMs, revision }: BackupFile) =>
+    timeMs < own[0].timeMs && revision < lowest;
+  return others.every(isFollowed) ? own : null;
+}
+
+/**
+ * Leaves out each backup that is dated just after one with a higher revision. Their writers began
+ * together, and read their clocks in another order than their snapshots. After a loss of writes,
+ * the later writer would have seen the earlier backup, and recorded a restart.
+ */
+function withoutSimultaneous(history: readonly BackupFile[]): BackupFile[] {
+  const kept: BackupFile[] = [];
+  for (const file of history) {
+    const last = kept.at(-1);
+    const isSimultaneous = last !== undefined && !file.followsRestart &&
+      file.revision < last.revision && file.timeMs - last.timeMs <= CLOCK_SKEW_MS_MAX;
+    if (!isSimultaneous) kept.push(file);
+  }
+  return kept;
 }
 
 /**

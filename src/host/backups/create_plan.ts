@@ -114,7 +114,11 @@ class Plan implements BackupPlan {
   async #files(): Promise<BackupFile[]> {
     try {
       const destination = await this.#open(new AbortController().signal);
-      return await destination.list().finally(() => destination[Symbol.dispose]());
+      try {
+        return await destination.isMissing?.() ? [] : await destination.list();
+      } finally {
+        destination[Symbol.dispose]();
+      }
     } catch (cause) {
       const message = `Cannot list the backups in ${this.location}: ${reasonOf(cause)}`;
       throw new KvorumError("UNAVAILABLE", message, { cause });

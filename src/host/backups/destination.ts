@@ -12,6 +12,8 @@ export interface Destination extends Disposable {
   locationOf(name: string): string;
   /** Rejects unless this process can write a file. A missing directory is created. */
   checkWritable(): Promise<DestinationTraits>;
+  /** Whether it is a directory that no backup has created yet, which cannot be listed. */
+  isMissing?(): Promise<boolean>;
   /** The verified backups of all clusters, oldest first. */
   list(): Promise<BackupFile[]>;
   /**

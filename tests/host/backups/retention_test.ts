@@ -117,13 +117,31 @@ Deno.test("backupsAmong() reads the names of every release, and no others", () =
 Deno.test("chooseBackup() takes the newest backup only if no other can be meant", () => {
   assertEquals(choose(), null);
   assertEquals(choose(backupAt(1, 5), backupAt(2, 9), backupAt(3, 9)), backupAt(3, 9));
-  const [full, emptied, restored] = [backupAt(2, 9), backupAt(4, 2), backupAt(5, 99, 8n)];
+  const [full, emptied] = [backupAt(2, 9), backupAt(4, 2)];
   assertEquals(listedBy(backupAt(1, 5), full, backupAt(3, 1), emptied), [full.name, emptied.name]);
-  assertEquals(listedBy(backupAt(1, 5), full, restored), [full.name, restored.name]);
   const overtaking = backupAt(5, 31);
   assertEquals(listedBy(full, restartAt(2.001, 8), overtaking), [full.name, overtaking.name]);
   // Two members backed up at the same time, and the clock of one was an hour ahead.
   assertEquals(choose(full, backupAt(3, 8), overtaking), overtaking);
+});
+
+Deno.test("chooseBackup() takes a cluster only if all its backups follow the others'", () => {
+  const [old, restored, again] = [backupAt(2, 9), backupAt(5, 99, 8n), backupAt(7, 999, 9n)];
+  assertEquals(choose(backupAt(1, 5), old, restored), restored);
+  assertEquals(choose(old, backupAt(4, 98, 8n), restored, again), again);
+  // A store that started empty has passed the old revision.
+  assertEquals(listedBy(old, backupAt(4, 1, 8n), restored), [old.name, restored.name]);
+  // The old store still ran after the restore.
+  assertEquals(listedBy(backupAt(1, 98, 8n), old, restored), [restored.name, old.name]);
+  const twin = backupAt(5, 9, 8n);
+  assertEquals(listedBy(old, twin), [old.name, twin.name]);
+});
+
+Deno.test("chooseBackup() takes the highest revision of backups that began together", () => {
+  const together = [12, 14, 11, 13].map((it, ms) => named(backupAt(2 + ms / HOUR_MS, it), "1"));
+  assertEquals(choose(...together), together[1]);
+  const restarted = named(restartAt(2.001, 3), "1");
+  assertEquals(listedBy(...together, restarted), [together[1].name, restarted.name]);
 });
 
 Deno.test("backupsAmong() reads a name's history and writer, which 0.15.0 takes for no backup", () => {

@@ -6,6 +6,7 @@ import {
   type BackupFile,
   backupFile,
   backupsAmong,
+  CLOCK_SKEW_MS_MAX,
   formatTime,
 } from "../../../host/backups/backup_file.ts";
 import {
@@ -59,6 +60,10 @@ export class DirectoryDestination implements Destination {
     return { sharesDataDisk: await this.#sharesDataDisk() === true };
   }
 
+  isMissing(): Promise<boolean> {
+    return stat(this.#path).then(() => false, ifMissing(true));
+  }
+
   async list(): Promise<BackupFile[]> {
     return backupsAmong(await readdir(this.#path));
   }
@@ -93,12 +98,11 @@ export class DirectoryDestination implements Destination {
   }
 
   /** Without file locks, only its age shows that a draft is abandoned. */
-  async deleteDraftsBefore({ timeMs }: BackupFile): Promise<string[]> {
-    const time = formatTime(timeMs);
-    const drafts = (await readdir(this.#path))
-      .filter((name) => (DRAFT.exec(name)?.[1] ?? time) < time);
-    for (const name of drafts) await this.delete(name);
-    return drafts;
+  deleteDraftsBefore({ timeMs }: BackupFile): Promise<string[]> {
+    // A draft that began together with that backup may have a live writer.
+    const time = formatTime(timeMs - CLOCK_SKEW_MS_MAX);
+    const isOld = (name: string) => DRAFT.exec(name)![1] < time;
+    return removeAbandonedDrafts(this.#path, (name) => DRAFT.test(name), isOld);
   }
 
   [Symbol.dispose](): void {}

@@ -1,7 +1,7 @@
 /**
  * Unfinished snapshot files. A writer holds a lock on its draft, so an unlocked draft is abandoned.
  */
-import { type FileHandle, open, readdir, rm, writeFile } from "node:fs/promises";
+import { type FileHandle, open, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import process from "node:process";
 import { inBlocks } from "../../../host/backups/file_content.ts";
@@ -10,6 +10,7 @@ import { codeOf } from "../../../storage/file/file_error.ts";
 import { type HeldLock, type LockMode, tryLock } from "../../../storage/file/held_lock.ts";
 import { PRIVATE_FILE_MODE } from "../../../storage/file/private_files.ts";
 import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
+import { ifMissing } from "../if_missing.ts";
 
 /** A file is written in blocks of this size. */
 export const BLOCK_BYTES: number = 4 * 1_048_576;
@@ -26,16 +27,21 @@ export async function withDraft<T>(
   content: AsyncIterable<Uint8Array>,
   publish: (draft: string, byteLength: number) => Promise<T>,
 ): Promise<T> {
-  const draft = `${path}.${crypto.randomUUID()}`;
   const isDraft = (name: string) => DRAFT_NAME.exec(name)?.[1] === basename(path);
   await removeAbandonedDrafts(dirname(path), isDraft);
-  await writeFile(draft, "", { flag: "wx", mode: PRIVATE_FILE_MODE });
-  try {
-    using _held = await holdDraft(draft);
-    return await publish(draft, await write(draft, content));
-  } catch (error) {
-    await retryWhileInUse(() => rm(draft, { force: true }));
-    throw error;
+  for (;;) {
+    const draft = `${path}.${crypto.randomUUID()}`;
+    await writeFile(draft, "", { flag: "wx", mode: PRIVATE_FILE_MODE });
+    try {
+      const lock = await lockIfPossible(draft, "shared");
+      using _held = { [Symbol.dispose]: () => void (typeof lock === "object" && lock.close()) };
+      // Until it is locked, another writer can take the draft for an abandoned one, and delete it.
+      if (lock === "held" || !await stat(draft).catch(ifMissing(null))) continue;
+      return await publish(draft, await write(draft, content));
+    } catch (error) {
+      await retryWhileInUse(() => rm(draft, { force: true }));
+      throw error;
+    }
   }
 }
 
@@ -57,25 +63,23 @@ export async function appendBlock(file: FileHandle, block: Uint8Array): Promise<
   await file.sync();
 }
 
-/** Marks a draft as in use until the result is disposed or this process ends. */
-async function holdDraft(path: string): Promise<Disposable> {
-  const lock = await lockIfPossible(path, "shared");
-  return { [Symbol.dispose]: () => lock?.close() };
-}
-
-/** Deletes the drafts in `directory` whose writer has died, and returns their names. */
+/**
+ * Deletes the drafts in `directory` whose writer has died, and returns their names.
+ * @param isOld Decides for a draft that cannot be locked. By default it stays.
+ */
 export async function removeAbandonedDrafts(
   directory: string,
   isDraft: (name: string) => boolean,
+  isOld: (name: string) => boolean = () => false,
 ): Promise<string[]> {
   const removed: string[] = [];
   for (const name of (await readdir(directory)).filter(isDraft)) {
     const lock = await lockIfPossible(`${directory}/${name}`, "exclusive");
-    if (lock === null) continue;
+    if (lock === "held" || lock === "unavailable" && !isOld(name)) continue;
     try {
-      await rm(`${directory}/${name}`, { force: true });
+      await retryWhileInUse(() => rm(`${directory}/${name}`, { force: true }));
     } finally {
-      lock.close();
+      if (lock !== "unavailable") lock.close();
     }
     removed.push(name);
   }
@@ -83,18 +87,21 @@ export async function removeAbandonedDrafts(
 }
 
 /**
- * Returns null if the file is locked, gone or another user's, or if locks are unavailable. Backups
- * must work without them; abandoned drafts then stay.
+ * The lock is unavailable if the file is gone or another user's, or if the system has no locks.
+ * Backups must work without them.
  */
-async function lockIfPossible(path: string, mode: LockMode): Promise<HeldLock | null> {
+async function lockIfPossible(
+  path: string,
+  mode: LockMode,
+): Promise<HeldLock | "held" | "unavailable"> {
   // A lock on Windows would block the writer too.
-  if (process.platform === "win32") return null;
+  if (process.platform === "win32") return "unavailable";
   try {
-    return await tryLock(path, "r", mode);
+    return await tryLock(path, "r", mode) ?? "held";
   } catch (error) {
     const isUnavailable = error instanceof StorageError ||
       ["ENOENT", "EACCES", "ENOLCK", "ENOTSUP", "EBADF"].includes(codeOf(error));
-    if (isUnavailable) return null;
+    if (isUnavailable) return "unavailable";
     throw error;
   }
 }

@@ -34,8 +34,19 @@ Deno.test("addBackup() deletes the drafts of killed jobs, and not that of a runn
   fs.writeFileSync(`${dir}/${killed}`, BODY);
   const { deleted } = await add(new DirectoryDestination(dir), content());
   assertEquals([deleted, fs.existsSync(`${dir}/${draft}`)], [[killed], true]);
+  // This one follows a backup that is later than the draft.
+  await add(new DirectoryDestination(dir), content(), { wallMs: () => Date.now() + 60_000 });
+  await add(new DirectoryDestination(dir), content(), { wallMs: () => Date.now() + 120_000 });
   resume.resolve();
   assertEquals(fs.statSync(`${dir}/${(await running).file.name}`).size, BODY.length + 32);
+});
+
+Deno.test("addBackup() succeeds for every writer that shares a directory", async () => {
+  const dir = tempDirectory();
+  await Promise.all(Array.from({ length: 8 }, async () => {
+    for (let i = 0; i < 3; i++) await add(new DirectoryDestination(dir), content());
+  }));
+  assertEquals(fs.readdirSync(dir).filter((name) => !name.endsWith(".snapshot")), []);
 });
 
 Deno.test("writeSnapshotFile() deletes only the drafts that killed saves left for its path", {
