@@ -26,6 +26,8 @@ export class BulkDelete {
   readonly #entries: Uint32Array;
   readonly #hashes: Uint32Array;
   #count = 0;
+  /** The size of the keys and values that it deletes. */
+  #deletedBytes = 0;
   readonly #draft: RecordDraft;
 
   /** Starts the deletion of exactly `keyCount` keys. */
@@ -58,6 +60,7 @@ export class BulkDelete {
     this.#fork.append(this.#draft, key, EMPTY_BYTES);
     this.#aliveChanges ??= tree.beginChanges();
     this.#aliveChanges.remove(key);
+    this.#deletedBytes += segment.keyValueBytes(offset);
     this.#entries[this.#count] = entry;
     this.#hashes[this.#count++] = table.hashOf(segment, offset);
   }
@@ -76,8 +79,9 @@ export class BulkDelete {
       table.findEntry(entry, this.#hashes[sub]);
       table.foundSegment.becomesGarbage(main);
       tombstones.segment.becomesGarbage(main + 1);
-      table.set(entry, tombstones.segment, tombstones.offset, false);
+      table.setUncounted(entry, tombstones.segment, tombstones.offset, false);
     }
+    table.aliveBytesTotal -= this.#deletedBytes;
     this.#aliveChanges?.commit();
     counts.deletes += this.#count;
     if (this.#count > 1) counts.txns++;

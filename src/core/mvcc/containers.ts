@@ -13,6 +13,8 @@ import type { Segment } from "./segment.ts";
 export interface KeyLookup {
   /** The number of live keys. */
   readonly aliveCount: number;
+  /** The size of the live keys and their values. */
+  readonly aliveBytesTotal: number;
   /** Returns a key's entry, or -1. On success, the `found…` getters and `set` refer to this key. */
   find(key: Uint8Array): number;
   /** Like `find`, for the key of a record. */

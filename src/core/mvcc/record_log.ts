@@ -88,6 +88,9 @@ export abstract class RecordLog {
    */
   abstract revisionWithin(bytesMax: number, floor: number): number;
 
+  /** A recent revision, not before `floor`, after which the records take at least `bytesMin`. */
+  abstract revisionKeeping(bytesMin: number, floor: number): number;
+
   /** Appends a record, and sets `segment` and `offset` to it. */
   append(draft: RecordDraft, key: Uint8Array, value: Uint8Array): void {
     const leaseBytes = draft.lease === NO_LEASE ? 0 : at.LEASE_BYTES;

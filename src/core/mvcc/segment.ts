@@ -263,6 +263,10 @@ export class Segment {
     return offset + at.RECORD_HEADER_BYTES + this.keyBytes(offset);
   }
 
+  keyValueBytes(offset: number): number {
+    return this.keyBytes(offset) + this.valueBytes(offset);
+  }
+
   recordBytes(offset: number): number {
     return at.recordBytes(this.view, offset);
   }

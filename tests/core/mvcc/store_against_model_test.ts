@@ -3,6 +3,8 @@ import fc from "../../support/packages/fast_check.ts";
 import { HashedStore } from "../../../src/core/mvcc/hashed_store.ts";
 import { checkTxnRequest } from "../../../src/core/mvcc/check_request.ts";
 import { executeDeleteRange, executePut, executeTxn } from "../../../src/core/mvcc/txn.ts";
+import { create } from "../../../src/proto/codec.ts";
+import { RangeRequest } from "../../../src/proto/kv.ts";
 import { KvModel } from "../../simulator/model/kv_model.ts";
 import { type Action, action, LEASES, placed } from "./arbitraries.ts";
 import { plainResult } from "../state_machine/plain_result.ts";
@@ -72,6 +74,13 @@ function expected(model: KvModel, action: Action): unknown {
   }
 }
 
+/** The size of the live keys and their values, by reading them all. */
+function aliveBytesOf(store: HashedStore): number {
+  const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+  const { kvs } = store.range(create(RangeRequest, all));
+  return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+}
+
 /** The lease attachments that a restore of the store reports. */
 function everyLease(store: HashedStore): string[] {
   const { header, segments } = store.snapshot();
@@ -98,6 +107,7 @@ Deno.test("HashedStore agrees with the model over random histories", async () =>
         const action = placed(drawn, model.revision);
         assertEquals(plainResult(act(store, action)), expected(model, action));
         assertEquals(store.revision, model.revision);
+        assertEquals(store.table.aliveBytesTotal, aliveBytesOf(store));
       }
       assertEquals([...attached].sort(), everyLease(store));
       assertEquals(
@@ -123,6 +133,7 @@ Deno.test("HashedStore has equal bytes and hashes with and without restarts", as
       assertEquals(restarted.snapshot(), steady.snapshot());
       assertEquals(restarted.hashKv(0), steady.hashKv(0));
       assertEquals(restarted.keyCount, steady.keyCount);
+      assertEquals(restarted.table.aliveBytesTotal, aliveBytesOf(steady));
     }),
     { numRuns: sized(20, 200) },
   );

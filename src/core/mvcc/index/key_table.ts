@@ -36,6 +36,8 @@ const PAGE_ENTRIES = 1 << PAGE_BITS;
  * cache miss per lookup.
  */
 export class KeyTable implements KeyLookup {
+  /** The size of the live keys and their values. */
+  aliveBytesTotal = 0;
   readonly #log: RevisionLog;
   readonly #seed: number;
   readonly #shards: Uint32Array[] = [];
@@ -168,7 +170,8 @@ export class KeyTable implements KeyLookup {
   }
 
   /**
-   * Bulk-loads an empty shard. A key's last record becomes its newest.
+   * Bulk-loads an empty shard. A key's last record becomes its newest. `aliveBytesTotal` must
+   * include every record that is no tombstone; those that are replaced are subtracted.
    *
    * @param records The records in log order, in bucket layout, with the record number + 1 in place
    * of the entry.
@@ -194,7 +197,10 @@ export class KeyTable implements KeyLookup {
         size++;
         shard[bucket] = hash;
         shard[bucket + 1] = records[from + 1];
-      } else this.#log.slot(shard[bucket + 2]).becomesGarbage(segment.main(offset));
+      } else {
+        this.#log.slot(shard[bucket + 2]).becomesGarbage(segment.main(offset));
+        this.aliveBytesTotal -= this.#aliveBytesAt(shard, bucket);
+      }
       shard[bucket + 2] = records[from + 2];
       shard[bucket + 3] = records[from + 3];
     }
@@ -210,6 +216,12 @@ export class KeyTable implements KeyLookup {
       shard[bucket + 1] = entry + 1;
       this.#setAddress(entry, shard[bucket + 2], shard[bucket + 3]);
     }
+  }
+
+  /** The size of a bucket's key and value, or 0 if the key is not alive. */
+  #aliveBytesAt(shard: Uint32Array, bucket: number): number {
+    if ((shard[bucket + 3] & 1) === 0) return 0;
+    return this.#log.slot(shard[bucket + 2]).keyValueBytes(shard[bucket + 3] >>> 1);
   }
 
   #setAddress(entry: number, slot: number, offsetAndAlive: number): void {
@@ -245,6 +257,13 @@ export class KeyTable implements KeyLookup {
 
   /** Sets the newest record and the liveness of the key last found or inserted. */
   set(entry: number, segment: Segment, offset: number, alive: boolean): void {
+    const aliveBytes = alive ? segment.keyValueBytes(offset) : 0;
+    this.aliveBytesTotal += aliveBytes - this.#aliveBytesAt(this.#shard, this.#bucket);
+    this.setUncounted(entry, segment, offset, alive);
+  }
+
+  /** Like `set`, but reads no record, so the caller must update `aliveBytesTotal`. */
+  setUncounted(entry: number, segment: Segment, offset: number, alive: boolean): void {
     const shard = this.#shard;
     const bucket = this.#bucket;
     assert(

@@ -32,6 +32,7 @@ export class TableLoad {
       const hash = this.#table.hashOf(segment, offset);
       const tombstone = segment.isTombstone(offset);
       if (tombstone) segment.becomesGarbage(segment.main(offset) + 1);
+      else this.#table.aliveBytesTotal += segment.keyValueBytes(offset);
       const number = hash >>> SHARD_SHIFT;
       const at = this.#words[number];
       this.#words[number] += BUCKET_WORDS;

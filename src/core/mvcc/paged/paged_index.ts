@@ -66,6 +66,10 @@ export class PagedIndex implements KeyLookup, KeyOrder {
     return this.keys.count;
   }
 
+  get aliveBytesTotal(): number {
+    return this.keys.size;
+  }
+
   find(key: Uint8Array): number {
     const found = this.keys.find(key);
     return found === null ? -1 : this.#open(key, found);

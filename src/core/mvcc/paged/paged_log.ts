@@ -250,6 +250,11 @@ export class PagedLog extends RecordLog {
     return Math.max(floor, new DataView(leaf.key(at).buffer).getFloat64(0));
   }
 
+  /** @inheritdoc */
+  override revisionKeeping(bytesMin: number, floor: number): number {
+    return Math.max(floor, this.revisionWithin(bytesMin, floor) - 1);
+  }
+
   /**
    * Marks a record as dead, unless it is already dead or removed. It must not be in the tail.
    * Returns the page that it read, or null.
