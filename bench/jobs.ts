@@ -3,7 +3,7 @@
  * `appendfsync always` if `redis-server` is installed. Both sides stay running, are warmed up, and
  * take turns. Needs Linux.
  *
- * deno task bench jobs [--only workers|idle|cluster|backlog] [--jobs N] [--rounds N] [--level N]
+ * deno task bench jobs [--only workers|idle|cluster|backlog] [--jobs N] [--rounds N]
  *
  * A busy worker sends at most one request per job, even for a job with a delay or a `jobId`. A job
  * for an idle worker takes four requests: the worker's `Wait`, the enqueue, the claim and the
@@ -19,7 +19,6 @@ import { compared } from "./support/ratios.ts";
 const only = flag("only", "");
 const jobs = Number(flag("jobs", "2000"));
 const rounds = Number(flag("rounds", "3"));
-const level = flag("level", "");
 
 type Rows = Record<string, Partial<JobScenario>>;
 
@@ -97,8 +96,7 @@ async function printTable(
   members: number,
   hasPeer: boolean,
 ): Promise<void> {
-  const flags = level === "" ? [] : ["--feature-level", level];
-  await using kvorum = new Subject([], "kvorum_job_load.ts", [`${members}`, ...flags]);
+  await using kvorum = new Subject([], "kvorum_job_load.ts", [`${members}`]);
   await using bullmq = hasPeer
     ? new Subject(["--no-config"], "bullmq_load.ts", [`${freePorts(1)[0]}`])
     : null;

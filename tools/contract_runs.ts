@@ -11,8 +11,6 @@ export const CONTRACT_RUNS: readonly string[] = [
   "embedded-deno-kv",
   "embedded-file",
   "postgres",
-  // Below level 6, PostgreSQL has another kind of append.
-  "postgres --level=5",
   "deno-kv",
   "deno-kv-remote",
   "sqlite",

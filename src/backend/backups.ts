@@ -12,12 +12,12 @@ export interface ListedBackup {
   readonly revision: number;
   /**
    * Identifies the data that it continues. A store that has lost its data starts a new history,
-   * even if it keeps its cluster ID. Null if the backup was taken below feature level 7.
+   * even if it keeps its cluster ID. Null if the backup's name has no history.
    */
   readonly history: string | null;
   /**
    * `automatic` for a host's own backup, and `manual` for one of `kvorum snapshot backup`. Null if
-   * the backup was taken below feature level 7.
+   * the backup's name has no writer.
    */
   readonly writer: "automatic" | "manual" | null;
   /** Whether reading it needs a private key. */

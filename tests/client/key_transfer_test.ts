@@ -3,7 +3,7 @@ import { exportKeys } from "../../src/client/admin/key_transfer.ts";
 import { connect, KvorumError } from "../../src/client/mod.ts";
 import { KEYS } from "../../src/proto/keys.ts";
 import { LEASE } from "../../src/proto/lease.ts";
-import { Deployment } from "../backend/serverless/deployment.ts";
+import { withClient } from "./recipes/fixture.ts";
 import { intercept } from "./recipes/intercept.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { ServedMember } from "../support/served_member.ts";
@@ -13,9 +13,7 @@ const text = (bytes) => new TextDecoder().decode(bytes);
 for (const [featureLevel, hasKeysService] of [[3, false], [3, true], [5, true]]) {
   const server = hasKeysService ? `at level ${featureLevel}` : "without the Keys service";
   Deno.test(`exportKeys() keeps the keys whose leases end meanwhile, ${server}`, () =>
-    new Deployment().run(async (it) => {
-      const { store } = await it.open({ featureLevel });
-      const { client } = store;
+    withClient(async ({ client, connect }) => {
       await client.put("a", "first");
       for (const key of ["busy", "deleted", "permanent", "refreshed", "untouched"]) {
         await client.put(key, "old", { ttlSeconds: 650 });
@@ -25,7 +23,7 @@ for (const [featureLevel, hasKeysService] of [[3, false], [3, true], [5, true]])
         await client.put(key, "old", { lease: shared.id });
       }
 
-      await using reader = store.connect();
+      const reader = connect();
       const replaceLeases = async () => {
         const { lease } = await client.get("permanent");
         await client.put("permanent", "new");
@@ -62,7 +60,7 @@ for (const [featureLevel, hasKeysService] of [[3, false], [3, true], [5, true]])
         ["shared/2", "old", 200],
         ["untouched", "old", 600],
       ]);
-    }));
+    }, featureLevel));
 }
 
 Deno.test("exportKeys() requests the TTLs of 512 keys in one round trip", async () => {

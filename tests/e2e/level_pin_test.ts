@@ -1,23 +1,23 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { LEVEL } from "../../src/base/level.ts";
+import { connect, status } from "../../src/client/mod.ts";
 import { processEnvironment } from "../../src/server/flags/environment.ts";
 import { parseServeOptions } from "../../src/server/flags/serve_flags.ts";
-import { kvorumOutput, runKvorum } from "../support/kvorum_command.ts";
+import { runKvorum } from "../support/kvorum_command.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
-import { kvorumCommand, SERVER_RUNTIME } from "../support/server_runtime.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 
-const TOO_LOW = "the store's feature level is already above --feature-level";
+const TOO_LOW = "--feature-level is 5, but it cannot keep the store below feature level 7";
 const IGNORED = "KVORUM_FEATURE_LEVEL is ignored: pass --feature-level";
 
-Deno.test("a member warns if its data is above --feature-level", async () => {
-  await using cluster = new LocalCluster(1);
+Deno.test("a member warns of a low --feature-level, and rises above it", async () => {
+  await using cluster = new LocalCluster(1, ["--feature-level=5"]);
   await cluster.start();
   const [member] = cluster.members;
-  await kvorumOutput(SERVER_RUNTIME, "--endpoints", member.clientUrl, "level", "raise", `${LEVEL}`);
-  await member.end("SIGTERM");
-  member.start([...await kvorumCommand(SERVER_RUNTIME), "serve", "--feature-level=5"]);
   await member.line(TOO_LOW);
+  await member.line("raised the cluster's level");
+  await using client = connect(member.clientUrl);
+  assertEquals((await status(client)).level, LEVEL);
 });
 
 Deno.test("a command warns of a pin that has no effect", async () => {

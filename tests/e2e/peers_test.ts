@@ -218,7 +218,6 @@ Deno.test("--auth-root-password-file reads one line, and rejects an unusable fil
     assertEquals((await parse()).rootPassword, "two words");
   }
   await assertRejects(() => parse("--secure"), Error, "not both");
-  await assertRejects(() => parse("--feature-level=2"), Error, "at least 3");
   await assertRejects(() => parse("--min-password-length=10"), Error, "at least 10");
   await assertRejects(() => parse("--backend=sqlite:store.db"), Error, "applies to a Raft member");
   await assertRejects(() => parse("--auth-root-password-file="), Error, "is empty");

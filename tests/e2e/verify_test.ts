@@ -100,21 +100,19 @@ for (const flags of [[], ["--backend-paged"]]) {
   });
 }
 
-for (const level of [5, 6]) {
-  Deno.test(`kvorum verify --backend passes PostgreSQL at level ${level} while it crashes`, {
-    ignore: postgresIgnored,
-  }, async () => {
-    await using postgres = await PostgresServer.create();
-    const commits = async () => Number(await postgres.sql("SELECT txid_current()"));
-    await verify(["--backend", postgres.url, `--feature-level=${level}`], async () => {
-      const tables = "SELECT count(*) FROM pg_tables WHERE schemaname = 'public'";
-      await until(async () => await postgres.sql(tables) !== "0");
-      const before = await commits();
-      await until(async () => await commits() > before + 100);
-      await postgres.crash();
-      await postgres.start();
-    });
-    const ordered = "SELECT count(*) > 0 FROM kvorum_log WHERE get_byte(bytes, 0) = 2";
-    assertEquals(await postgres.sql(ordered), level === 6 ? "t" : "f");
+Deno.test("kvorum verify --backend passes PostgreSQL while it crashes", {
+  ignore: postgresIgnored,
+}, async () => {
+  await using postgres = await PostgresServer.create();
+  const commits = async () => Number(await postgres.sql("SELECT txid_current()"));
+  await verify(["--backend", postgres.url], async () => {
+    const tables = "SELECT count(*) FROM pg_tables WHERE schemaname = 'public'";
+    await until(async () => await postgres.sql(tables) !== "0");
+    const before = await commits();
+    await until(async () => await commits() > before + 100);
+    await postgres.crash();
+    await postgres.start();
   });
-}
+  const ordered = "SELECT count(*) > 0 FROM kvorum_log WHERE get_byte(bytes, 0) = 2";
+  assertEquals(await postgres.sql(ordered), "t");
+});

@@ -8,7 +8,6 @@ import {
   keyHistory,
   op,
   snapshot,
-  status,
 } from "../../src/client/mod.ts";
 import { forceNewCluster, InProcessMember, restoreMember } from "../../src/host/embedded/mod.ts";
 import { ReadReplica } from "../../src/host/read_replica/mod.ts";
@@ -134,31 +133,6 @@ Deno.test("restoreMember() with bumpRevision 0 keeps the backup's revision", asy
   await restoreMember(await takeBackup(), { storage: memoryLogStore(disk), bumpRevision: 0 });
   const { client } = await openMember(stack, disk);
   assertEquals((await client.range("k")).revision, BACKUP_REVISION);
-});
-
-Deno.test("a restore of several members refuses a lower pin, before and at the start", async () => {
-  const backup = await takeBackup();
-  const disk = new MemoryDisk();
-  const options = () => ({
-    storage: memoryLogStore(disk),
-    name: "a",
-    members: [{ name: "a" }, { name: "b" }],
-  });
-  const advice = "restore one member";
-  await assertRejects(
-    () => restoreMember(backup, { ...options(), featureLevel: 6 }),
-    Error,
-    advice,
-  );
-  await restoreMember(backup, options());
-  await assertRejects(() => InProcessMember.open({ ...options(), featureLevel: 6 }), Error, advice);
-});
-
-Deno.test("a restore of one member keeps the backup's feature level", async () => {
-  await using stack = new AsyncDisposableStack();
-  const { client } = await openMember(stack, new MemoryDisk(), { featureLevel: 6 });
-  const restored = await HOSTS["a member"](stack, snapshot(client));
-  assertEquals((await status(restored)).level, 6);
 });
 
 Deno.test("forcing a cluster that was never restored skips revisions too", async () => {

@@ -1,9 +1,8 @@
 /** Stores that this release creates, beside the programs and servers of the previous one. */
-import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { COUNTERS_LEVEL, LEVEL, OLDEST_PEER_VERSION } from "../../src/base/level.ts";
-import { connect, KvorumError, status } from "../../src/client/mod.ts";
+import { assertEquals, assertRejects } from "@std/assert";
+import { LEVEL, LEVEL_BEFORE, OLDEST_PEER_VERSION } from "../../src/base/level.ts";
+import { connect, status } from "../../src/client/mod.ts";
 import { serveBackend } from "../backend/serverless/serve_backend.ts";
-import { kvorumOutput } from "../support/kvorum_command.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
@@ -11,7 +10,6 @@ import { cachedRelease, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
 
 const ignore = !hasHistory;
 const deadlineMs = 60_000;
-const kvorum = (...args) => kvorumOutput("deno", ...args);
 
 Deno.test(`a client and a read replica of ${PREVIOUS} work against a new cluster`, {
   ignore,
@@ -41,11 +39,10 @@ Deno.test("a client or a server of 0.9.0 is told the oldest supported release", 
   const { root, program } = await cachedRelease(RELEASES["0.9.0"]);
   const library = await import(`${root}/src/client/mod.ts`);
   for (
-    const [side, open, server] of [["client", library.connect, KVORUM], [
-      "server",
-      connect,
-      program,
-    ]]
+    const [side, open, server] of [
+      ["client", library.connect, KVORUM],
+      ["server", connect, program],
+    ]
   ) {
     await using cluster = new LocalCluster(1, [], server);
     await cluster.start();
@@ -56,40 +53,17 @@ Deno.test("a client or a server of 0.9.0 is told the oldest supported release", 
   }
 });
 
-Deno.test(`a cluster that --feature-level pins rolls back to ${PREVIOUS}`, { ignore }, async () => {
-  const { program } = await cachedRelease(RELEASES[PREVIOUS]);
-  await using cluster = new LocalCluster(1, [], [...KVORUM, `--feature-level=${COUNTERS_LEVEL}`]);
-  await cluster.start();
-  const [member] = cluster.members;
-  await using client = connect(member.clientUrl, { deadlineMs });
-  const restart = async (program) => {
-    await member.end("SIGTERM");
-    member.start(program);
-    await member.line("serving client traffic", member.lines.length);
-  };
-  const raise = (level) => kvorum("--endpoints", member.clientUrl, "level", "raise", `${level}`);
-  await client.increment("n");
-  await assertRejects(() => raise(LEVEL), Error, "not capable");
-  await restart(program);
-  assertEquals((await client.increment("n")).value, 2);
-  await restart(KVORUM);
-  assertEquals((await status(client)).level, COUNTERS_LEVEL);
-  await raise(LEVEL);
-  assertStringIncludes(await raise(COUNTERS_LEVEL), `The feature level is ${LEVEL}`);
-});
-
-Deno.test("--feature-level keeps an instance and the commands from raising the level", {
+Deno.test(`an instance raises a store that one of ${PREVIOUS} pins, and both keep serving`, {
   ignore,
 }, async () => {
   const { program } = await cachedRelease(RELEASES[PREVIOUS]);
-  const flags = ["--backend", `sqlite:${tempDirectory()}/store.db`];
-  const pinned = [...flags, "--feature-level", "3"];
-  await kvorum("lock", ...pinned, "name", "--", "true");
-  await using old = await serveBackend(flags, program);
+  const pinned = ["--backend", `sqlite:${tempDirectory()}/store.db`, "--feature-level", "3"];
+  await using old = await serveBackend(pinned, program);
+  await using throughOld = connect(old.clientUrl, { deadlineMs });
+  assertEquals((await status(throughOld)).level, 3);
   await using current = await serveBackend(pinned);
   await using client = connect(current.clientUrl, { deadlineMs });
-  await assertRejects(() => client.increment("n"), KvorumError, "--feature-level");
-  await using throughOld = connect(old.clientUrl, { deadlineMs });
-  await throughOld.put("k", "v");
-  assertEquals([(await client.get("k")).text(), (await status(client)).level], ["v", 3]);
+  assertEquals((await status(client)).level, LEVEL_BEFORE);
+  await client.increment("n");
+  assertEquals((await throughOld.increment("n")).value, 2);
 });

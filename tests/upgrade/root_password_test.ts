@@ -1,4 +1,4 @@
-/** Instances of 0.14.0, which knows no `rootPasswordVersion`, beside those of this release. */
+/** Stores of 0.14.0, which records no `rootPasswordVersion`. */
 import { assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
 import * as current from "../../src/host/serverless/mod.ts";
@@ -6,49 +6,12 @@ import { MemoryDatabase } from "../backend/serverless/memory_database.ts";
 import { cheapHashes } from "../support/cheap_hashes.ts";
 import { cachedRelease, hasHistory, RELEASES } from "./releases.ts";
 
-/** A new store would start at a level that 0.14.0 cannot open. */
-const SHARED_LEVEL = { featureLevel: 6 };
-
 const start = (password: string, version: number) => ({ password, version });
 const startOld = (password: string) => ({ password, isOld: true });
 const setByHand = (password: string) => ({ manual: password });
 
 /** After each story, root has the password `final`, and its last start reports no conflict. */
 const STORIES = {
-  "a change": { steps: [start("a", 0), start("b", 1), startOld("a")], final: "b" },
-  "a change and a restore": {
-    steps: [start("a", 0), start("b", 1), "restore", startOld("a"), start("b", 1), startOld("a")],
-    final: "b",
-  },
-  "a restore and a change": {
-    steps: [start("a", 0), "restore", start("b", 1), startOld("a")],
-    final: "b",
-  },
-  "a change and auth disable": {
-    steps: [start("a", 0), start("b", 1), "disable", startOld("a")],
-    final: "b",
-  },
-  "user passwd": { steps: [start("a", 0), setByHand("h"), startOld("a")], final: "h" },
-  "user passwd, a change and a restore": {
-    steps: [start("a", 0), setByHand("h"), start("b", 1), "restore", startOld("a")],
-    final: "b",
-  },
-  "user passwd to the option's next value, and a restore": {
-    steps: [start("a", 0), setByHand("b"), start("b", 0), "restore", startOld("a")],
-    final: "b",
-  },
-  "a return to an earlier value": {
-    steps: [start("a", 0), start("b", 1), start("a", 2), startOld("b")],
-    final: "a",
-  },
-  "0.14.0 has dropped the version": {
-    steps: [start("b", 1), start("c", 2), "restore", startOld("c"), start("b", 1)],
-    final: "c",
-  },
-  "0.14.0 has dropped the version after user passwd": {
-    steps: [start("b", 1), setByHand("h"), startOld("b"), start("b", 1)],
-    final: "h",
-  },
   "an upgrade": { steps: [startOld("a"), startOld("b"), start("b", 0), start("a", 0)], final: "b" },
   "an upgrade after user passwd": {
     steps: [startOld("a"), setByHand("h"), start("a", 0)],
@@ -59,7 +22,7 @@ const STORIES = {
     final: "h",
   },
   "an upgrade with a change": {
-    steps: [startOld("a"), start("b", 1), startOld("a"), start("a", 0)],
+    steps: [startOld("a"), start("b", 1), start("a", 0)],
     final: "b",
   },
 };
@@ -73,14 +36,12 @@ async function play(old, steps): Promise<{ accepted: string[]; conflicts: string
     await using store = step.isOld
       ? await old.openStore({ database, rootPassword, onEvent })
       : await current.openStore({
-        ...SHARED_LEVEL,
         database,
         rootPassword,
         rootPasswordVersion,
         onEvent,
       });
     if (step.manual) await new current.Users(store.client).setPassword("root", step.manual);
-    if (step === "disable") await current.authDisable(store.client);
     if (step === "restore") {
       database = new MemoryDatabase();
       await current.restoreStore(current.snapshot(store.client), { database });
@@ -98,7 +59,7 @@ async function play(old, steps): Promise<{ accepted: string[]; conflicts: string
 
 for (const [name, { steps, final }] of Object.entries(STORIES)) {
   Deno.test(
-    `no old root password returns beside 0.14.0: ${name}`,
+    `no old root password returns in a store of 0.14.0: ${name}`,
     { ignore: !hasHistory },
     async () => {
       using _hashes = cheapHashes();

@@ -1,15 +1,13 @@
 /** A rolling upgrade from the previous release, under producers and workers of both. */
 import { assert, assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
-import { COUNTERS_LEVEL, LEVEL } from "../../src/base/level.ts";
+import { COUNTERS_LEVEL, LEVEL_BEFORE } from "../../src/base/level.ts";
 import * as current from "../../src/client/mod.ts";
 import { isNext } from "../../src/proto/jobs.ts";
-import { KEYS } from "../../src/proto/keys.ts";
 import { intercept } from "../client/recipes/intercept.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 import { sleep } from "../support/sleep.ts";
 import { until } from "../support/until.ts";
-import { onceCapable } from "./once_capable.ts";
 import { cachedRelease, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
 
 /** Jobs that each stage of the upgrade must run. */
@@ -71,9 +69,11 @@ Deno.test(`a cluster upgrades from ${PREVIOUS} under a working queue, and runs e
 
   try {
     await runStage();
-    for (const member of cluster.members) await restart(member);
+    const [last, ...others] = cluster.members;
+    for (const member of others) await restart(member);
     assertEquals([(await current.status(admin)).level, takenByNext], [COUNTERS_LEVEL, 0]);
-    await onceCapable(() => admin.call(KEYS.RaiseLevel, () => ({ level: LEVEL }), () => {}));
+    await restart(last);
+    await during(async () => (await current.status(admin)).level === LEVEL_BEFORE);
     // The running workers would try the new level within a minute.
     workers.push(work(current, 1), work(current, 4));
     await runStage();

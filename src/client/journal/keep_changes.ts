@@ -26,12 +26,9 @@ export interface KeepChangesOptions extends WaitOptions {
  * change under the prefix with its time, its author and the previous value, however much history
  * it compacts. Calling it again keeps the recorded changes.
  *
- * Its first use raises the store to feature level 7, which rules out a rollback to 0.15.0 and
- * shortens a cluster's default history.
- *
  * @returns whether the prefix had a journal before
  * @throws {KvorumError} `PERMISSION_DENIED` without the `root` role, and `FAILED_PRECONDITION` if
- * the prefix overlaps another journal's, the budgets exceed 4 MiB, or the level cannot be raised
+ * the prefix overlaps another journal's, or the budgets exceed 4 MiB
  *
  * @example Record the changes of feature flags
  * ```ts

@@ -53,9 +53,8 @@ export async function commitPlan(
     if (failedWith(error, "request too large")) throw tooLargeError(error.message, error);
     // The failed check of a key, or of the count.
     if (error.code === "OUT_OF_RANGE") return null;
-    // An older release reads the count as an empty operation, which is an invalid argument.
     const lacksCounts = failedWith(error, "level too low") ||
-      error.code === "UNIMPLEMENTED" || error.code === "INVALID_ARGUMENT";
+      error.code === "UNIMPLEMENTED";
     if (checksKeys || !lacksCounts) throw error;
     const reason = `below feature level ${JOURNAL_LEVEL}, its range may have at most ` +
       `${REVERT_STEPS_MAX} keys, now and at the target together`;

@@ -50,7 +50,7 @@ export interface RevertResult {
  * too. `deadlineMs` applies to each request, and also limits these attempts.
  *
  * One revert changes at most 4,096 keys, and must fit the server's limit on a request, which a dry
- * run does not check. In a larger range it changes at most 4,095, and needs feature level 7.
+ * run does not check. In a larger range it changes at most 4,095.
  *
  * @throws {CompactedError} if the target is no longer known in full
  * @throws {KvorumError} `INVALID_ARGUMENT` if the revert is too large or its time ambiguous,

@@ -24,7 +24,7 @@ export interface Spooled extends AsyncIterable<Uint8Array>, AsyncDisposable {}
 export interface AddOptions {
   readonly retention: Retention;
   readonly writer: Writer;
-  /** The store's history once the snapshot has begun, or null below feature level 7. */
+  /** The store's history once the snapshot has begun, or null if its server sends none. */
   readonly history: () => History | null;
   /** Null for an unencrypted backup. */
   readonly encrypt: Cipher | null;

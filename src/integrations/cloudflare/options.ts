@@ -65,14 +65,14 @@ export interface ObjectOptions {
   readonly cacheBytes?: number;
   /**
    * The revisions of history that automatic compaction keeps; `Infinity` disables it. The default
-   * keeps 10,000, or fewer if they take over an eighth of the quota or the store is full.
+   * keeps 10,000, or as much history as the store has live data if that is more. It keeps less if
+   * that takes over an eighth of the quota or the store is full.
    */
   readonly retainedRevisions?: number;
   /**
-   * The feature level at which the store is created, or to which it is raised for good. Calls that
-   * need a higher one fail. From level 4, an unpaged store converts to pages at once; with level 3,
-   * a store stays unpaged until it outgrows the object's memory. By default, a new store gets the
-   * newest.
+   * Pins the feature level: the store rises to it, and calls that need a higher level fail. From 4,
+   * an unpaged store converts to pages at once; with 3, it stays unpaged until it outgrows memory.
+   * Apart from paging, a pin below 7 acts as 7, with a warning.
    */
   readonly featureLevel?: number;
   /** Receives operational events and must not throw. By default, failures go to `console.error`. */

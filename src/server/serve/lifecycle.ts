@@ -7,6 +7,7 @@ import type { ServeOptions } from "../flags/serve_flags.ts";
 import type { Logger } from "./monitoring/log.ts";
 import { notifyReady } from "../runtime/service_manager.ts";
 import type { ClientPorts } from "./ports/client_ports.ts";
+import { pinWarning } from "../../base/level.ts";
 import { PIN_TOO_LOW } from "../flags/level_flag.ts";
 import { openAccessWarning } from "../../host/membership/open_access.ts";
 import { withoutRepeats } from "../../host/membership/problem_reports.ts";
@@ -74,10 +75,8 @@ export async function openWhenReady(
   prepare: () => void | Promise<void>,
 ): Promise<boolean> {
   if (!await backend.ready) return false;
-  const { level } = backend.machine;
-  if (level > (options.featureLevel ?? level)) {
-    logger.log("warn", "server/flags", PIN_TOO_LOW, { "store-level": level });
-  }
+  const error = pinWarning("--feature-level", options.featureLevel, backend.machine.level);
+  if (error !== null) logger.log("warn", "server/flags", PIN_TOO_LOW, { error });
   await prepare();
   if (!options.clientTls?.files.requiresClientCert) {
     clients.watchOutsideClients((address) => {

@@ -1,6 +1,7 @@
 /** `kvorum serve --backend`: one instance of a serverless store behind the usual client ports. */
 import type { Stoppable } from "../../base/clock.ts";
 import { formatId } from "../../base/ids.ts";
+import { effectivePin } from "../../base/level.ts";
 import { compactCommand } from "../../core/state_machine/own_commands.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { Login } from "../../proto/login.ts";
@@ -137,7 +138,7 @@ async function openLog(
       ...DEFAULT_SETTINGS,
       ...machine,
       memory,
-      featureLevel: backend.featureLevel,
+      featureLevel: effectivePin(backend.featureLevel),
       lockClockErrorMs: backend.lockClockErrorMs,
       database: await openBackendDatabase(backend, resources),
       clock: SERVER_CLOCK,

@@ -127,13 +127,16 @@ class LocalCluster {
     if (this.#end.signal.aborted) return;
     const { path, args } = plan.process;
     const joining = this.#replaced.has(plan) ? JOINING.split(" ") : [];
-    const process = new MemberProcess({ path, args: [...args, ...joining] }, {
-      onLine: (line) => this.#onLine(plan, line),
-      onExit: (status, lastOutput) => {
-        this.#running.delete(plan);
-        this.#onExit(plan, status, lastOutput);
+    const process = new MemberProcess(
+      { path, args: [...args, ...joining] },
+      {
+        onLine: (line) => this.#onLine(plan, line),
+        onExit: (status, lastOutput) => {
+          this.#running.delete(plan);
+          this.#onExit(plan, status, lastOutput);
+        },
       },
-    });
+    );
     this.#running.set(plan, process);
   }
 
@@ -157,7 +160,7 @@ class LocalCluster {
         // instead.
         return this.#running.get(plan)?.stop(`Cannot bootstrap: ${OTHER_CLUSTER}`);
       case PIN_TOO_LOW:
-        return printError(`${plan.name}: ${line.msg}`);
+        return printError(`${plan.name}: ${line["error"]}`);
       case DATA_GONE:
         return print(`${plan.name}: ${line.msg}; ${line["error"]}`);
       case "rejected peer":

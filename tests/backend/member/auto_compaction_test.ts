@@ -1,7 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { CommandKind } from "../../../src/proto/command.ts";
-import { recordKey } from "../../../src/core/state_machine/databases/layout.ts";
-import { create, encodeToBytes } from "../../../src/proto/codec.ts";
+import { encodeToBytes } from "../../../src/proto/codec.ts";
 import { PutRequest } from "../../../src/proto/kv.ts";
 import {
   AutoCompaction,
@@ -113,17 +112,6 @@ Deno.test("Member compacts automatically to the same revision everywhere, and em
     assertEquals([compactRevision, revision], [16, 16]);
     assert(events.some((event) => event.type === "compacted" && event.revision === 16));
     assert(events.some((event) => event.type === "spaceFreed"));
-  }
-});
-
-Deno.test("a member beside a Deno KV database keeps all history if it is told to", async () => {
-  for (const compactsNearQuota of [true, false]) {
-    await using cluster = await VirtualCluster.start(1, { maintenance: { compactsNearQuota } });
-    const { member } = cluster.leader!;
-    const put = encodeToBytes(PutRequest, create(PutRequest, { key: recordKey("app") }));
-    await cluster.wait(member.propose(CommandKind.Put, put));
-    for (let i = 0; i < 2; i++) await cluster.run(40 * MINUTE_MS);
-    assertEquals(member.machine.store.compactRevision > 0, compactsNearQuota);
   }
 });
 

@@ -1,12 +1,12 @@
-import { assertEquals, assertRejects } from "@std/assert";
-import { MemberError } from "../../../src/backend/errors.ts";
-import { LEVEL, LEVEL_FIRST } from "../../../src/base/level.ts";
+import { assertEquals } from "@std/assert";
+import { PeerCalls } from "../../../src/backend/member/peer_calls.ts";
+import { LEVEL, LEVEL_BEFORE, LEVEL_FIRST } from "../../../src/base/level.ts";
 import { create, encodeToBytes } from "../../../src/proto/codec.ts";
 import { CommandKind } from "../../../src/proto/command.ts";
 import { PutRequest } from "../../../src/proto/kv.ts";
 import { VirtualCluster } from "./virtual_cluster.ts";
 
-const NEWEST = { startsAtNewestLevel: true };
+const NEWEST = { raisesLevel: true };
 const PUT = encodeToBytes(PutRequest, create(PutRequest, { key: Uint8Array.of(1) }));
 
 const levelsOf = (cluster) => cluster.nodes.map(({ member }) => member.machine.level);
@@ -19,8 +19,8 @@ async function start(...options) {
   return cluster;
 }
 
-async function restart(cluster, options) {
-  for (const { id, member, disk } of [...cluster.nodes]) {
+async function restart(cluster, options, nodes = [...cluster.nodes]) {
+  for (const { id, member, disk } of nodes) {
     await cluster.wait(member.close());
     await cluster.wait((await cluster.open(id, disk, options)).member.ready);
     await cluster.run(5_000);
@@ -33,7 +33,7 @@ Deno.test("a new cluster is at the newest feature level when its members are rea
 });
 
 Deno.test("a new cluster rises to the level that all its first members confirm", async () => {
-  const cases = [[{ levelMax: 5 }, 5], [{ levelMax: 4 }, 3], [{ ...NEWEST, featureLevel: 3 }, 3]];
+  const cases = [[{ levelMax: 5 }, 5], [{ levelMax: 4 }, 3]];
   for (const [third, level] of cases) {
     await using cluster = await start(NEWEST, NEWEST, third);
     await cluster.run(5_000);
@@ -50,25 +50,56 @@ Deno.test("a new cluster serves without its last member, and rises when that one
   await cluster.until(() => levelsOf(cluster).every((level) => level === LEVEL));
 });
 
-Deno.test("an existing cluster keeps its level through restarts and a late first start", async () => {
-  await using cluster = await start({}, {});
-  await restart(cluster, NEWEST);
+Deno.test("a new cluster rises although its first members restart before the last starts", async () => {
+  await using cluster = await start(NEWEST, NEWEST);
   await cluster.wait(cluster.nodes[0].member.propose(CommandKind.Put, PUT));
-  await cluster.open(3n, undefined, NEWEST);
-  await cluster.run(10_000);
   await restart(cluster, NEWEST);
-  assertEquals(new Set(levelsOf(cluster)), new Set([LEVEL_FIRST]));
+  await cluster.open(3n, undefined, NEWEST);
+  await cluster.until(() => levelsOf(cluster).every((level) => level === LEVEL_BEFORE));
 });
 
-Deno.test("featureLevel raises a cluster once all members support it, and no further", async () => {
-  await using cluster = await start({}, {}, { levelMax: 3 });
-  const [first, second, third] = cluster.nodes;
-  await cluster.wait(first.member.close());
-  const pinned = await cluster.open(first.id, first.disk, { featureLevel: 5 });
-  await cluster.run(10_000);
-  assertEquals(pinned.member.machine.level, LEVEL_FIRST);
-  await cluster.wait(third.member.close());
-  await cluster.open(third.id, third.disk);
-  await cluster.until(() => second.member.machine.level === 5);
-  await assertRejects(() => cluster.wait(second.member.reachLevel(6)), MemberError, "by n1");
+/** Restarts a member as one that supports every level, but rejects the automatic raise's call. */
+async function restartAsPrevious(cluster, { id, member, disk }) {
+  await cluster.wait(member.close());
+  const { handleAnywhere } = PeerCalls.prototype;
+  PeerCalls.prototype.handleAnywhere = function (method, handler) {
+    if (method !== "level/automatic") handleAnywhere.call(this, method, handler);
+  };
+  try {
+    return await cluster.open(id, disk);
+  } finally {
+    PeerCalls.prototype.handleAnywhere = handleAnywhere;
+  }
+}
+
+for (const featureLevel of [undefined, LEVEL_BEFORE]) {
+  Deno.test(`a cluster with the pin ${featureLevel} rises once all members are upgraded`, async () => {
+    await using cluster = await start({}, {}, {});
+    await cluster.wait(cluster.nodes[0].member.propose(CommandKind.Put, PUT));
+    const upgraded = { ...NEWEST, featureLevel };
+    const last = await restartAsPrevious(cluster, cluster.nodes[2]);
+    await restart(cluster, upgraded, cluster.nodes.filter((node) => node !== last));
+    if (cluster.leader === last) await cluster.wait(last.member.transferLeadership(1n));
+    await cluster.run(10_000);
+    assertEquals(new Set(levelsOf(cluster)), new Set([LEVEL_FIRST]), "after a rejection");
+
+    await cluster.wait(last.member.close());
+    await cluster.run(10_000);
+    assertEquals(new Set(levelsOf(cluster)), new Set([LEVEL_FIRST]), "after silence");
+
+    await cluster.open(last.id, last.disk, upgraded);
+    await cluster.until(() => levelsOf(cluster).every((level) => level === LEVEL_BEFORE));
+  });
+}
+
+Deno.test("a member is ready without delay while its cluster waits for the raise", async () => {
+  const readyMs = async (options) => {
+    await using cluster = await start({}, {});
+    const { id, member, disk } = cluster.nodes.find((node) => node !== cluster.leader);
+    await cluster.wait(member.close());
+    const startedMs = cluster.clock.nowMs();
+    await cluster.wait((await cluster.open(id, disk, options)).member.ready);
+    return cluster.clock.nowMs() - startedMs;
+  };
+  assertEquals(await readyMs(NEWEST), await readyMs({}));
 });

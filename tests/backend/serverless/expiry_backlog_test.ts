@@ -15,7 +15,6 @@ import {
   Users,
 } from "../../../src/host/serverless/mod.ts";
 import { FEED } from "../../../src/proto/feed.ts";
-import { KEYS } from "../../../src/proto/keys.ts";
 import { MemoryPages } from "../../core/mvcc/paged/memory_pages.ts";
 import { Deployment, NEAR } from "./deployment.ts";
 
@@ -31,12 +30,9 @@ async function openPaged(deployment: Deployment, appendMs = () => NEAR.requestMs
   const pages = Object.assign(new MemoryPages(), { policy, reset() {}, reserve: () => true });
   pagesOf.set(deployment, pages);
   Object.assign(deployment.database, { loader: new PagedLoader(pages), isExclusive: true });
-  // Some tests need a store whose level can still rise.
-  await (await deployment.open({ featureLevel: 4 })).store.close();
   const { store } = await deployment.open({
     fate: (method) => method === "append" ? { ...NEAR, requestMs: appendMs() } : NEAR,
   });
-  assertEquals((await status(store.client)).level, 4);
   return store;
 }
 
@@ -175,8 +171,7 @@ Deno.test("Deno KV and the status overtake a backlog", () =>
  */
 const UNRELATED: Record<string, (client: KvorumClient) => Promise<unknown>> = {
   "an expiring put": (it) => it.put("new", "", { ttlSeconds: 600 }),
-  "the first increment": (it) => it.increment("new"),
-  "a rise of the feature level": (it) => it.call(KEYS.RaiseLevel, () => ({ level: 5 }), () => {}),
+  "an increment": (it) => it.increment("new"),
   "a new user": (it) => new Users(it).add("user", null),
   "a read replica's check of its rights": (it) => it.call(FEED.Rights, () => ({}), () => {}),
   "the list of alarms": alarms,

@@ -3,14 +3,10 @@ import { assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { encodeCommands, encodeEntry } from "../../../src/backend/serverless/entry.ts";
 import { MemoryEngine } from "../../../src/backend/serverless/memory_engine.ts";
 import { LogState } from "../../../src/backend/serverless/log/log_state.ts";
-import {
-  createSnapshot,
-  loadSnapshot,
-} from "../../../src/backend/serverless/snapshots/snapshots.ts";
-import { LEVEL, LEVEL_FIRST } from "../../../src/base/level.ts";
+import { loadSnapshot } from "../../../src/backend/serverless/snapshots/snapshots.ts";
 import { UNCOMMITTED_BYTES_MAX } from "../../../src/base/limits.ts";
-import { authEnable, KvorumError, Users } from "../../../src/client/mod.ts";
-import { Machine } from "../../../src/core/state_machine/machine.ts";
+import { KvorumError } from "../../../src/client/mod.ts";
+import { CommandKind } from "../../../src/proto/command.ts";
 import { Deployment, NEAR } from "./deployment.ts";
 
 function simulated(name: string, scenario: (it: Deployment) => Promise<void>) {
@@ -62,19 +58,9 @@ simulated("a full store drops history only if retainedRevisions is unset", async
   assertEquals((await byDefault.client.put("k", value)).revision, 5);
 });
 
-simulated("a store's feature level rises only with the featureLevel option", async (it) => {
-  const { log } = await it.start();
-  const created = (await loadSnapshot(it.database))!;
-  const older = new Machine();
-  older.resetMembership(log.machine.members.list());
-  it.database.pointer = null;
-  await createSnapshot(it.database, { ...created, ...older.snapshot() }, it.world.prng);
-
-  const { store: { client } } = await it.open();
-  await new Users(client).add("root", null);
-  await new Users(client).grant("root", "root");
-  await assertRejects(() => authEnable(client), KvorumError, `is at level ${LEVEL_FIRST}`);
-  const { store: raised } = await it.open({ featureLevel: LEVEL });
-  await authEnable(raised.client);
-  assertEquals((await it.start()).log.machine.auth.isEnabled, true);
+simulated("no request raises a store above its instance's pin", async (it) => {
+  const { log } = await it.start({ featureLevel: 5 });
+  const keepJournal = () => log.propose(CommandKind.KeepJournal, new Uint8Array());
+  await assertRejects(keepJournal, Error, "requires feature level 7, and the store is at level 5");
+  assertEquals(log.machine.level, 5);
 });

@@ -8,18 +8,19 @@ import { openOnPostgres as open } from "./postgres_store.ts";
 const LONG = { deadlineMs: 60_000 };
 const SHORT = { deadlineMs: 3_000 };
 
-async function check(t: Deno.TestContext, featureLevel: number): Promise<void> {
+async function check(t: Deno.TestContext, kind: string): Promise<void> {
   // The server would suppress the warning of a cancelled wait, unless the adapter asks for it.
   await using primary = await PostgresServer.create("fsync=off", "client_min_messages=error");
   await using standby = await primary.createSynchronousStandby();
   const url = `postgres://kvorum@127.0.0.1:${primary.port},127.0.0.1:${standby.port}/postgres`;
-  await using writer = await open(url, {}, { featureLevel });
+  await using writer = await open(url);
   await using reader = await open(url);
   /** Starts a put whose commit waits for the standby. */
   const startPut = async () => {
     await standby.start("fsync=off");
     // An instance orders its appends only if it has seen another writer.
-    for (const { client } of [reader, writer]) await client.put("k", "replicated", LONG);
+    const writers = kind === "ordered" ? [reader, writer] : [writer];
+    for (const { client } of writers) await client.put("k", "replicated", LONG);
     await standby.crash();
     const failure = assertRejects(
       () => writer.client.put("k", "unreplicated", SHORT),
@@ -69,10 +70,10 @@ async function check(t: Deno.TestContext, featureLevel: number): Promise<void> {
   });
 }
 
-for (const [kind, level] of [["conditional", 5], ["ordered", 6]] as const) {
+for (const kind of ["conditional", "ordered"]) {
   Deno.test(
     `postgresDatabase() with an unreplicated commit of ${kind} appends`,
     { ignore },
-    (t) => check(t, level),
+    (t) => check(t, kind),
   );
 }

@@ -11,7 +11,7 @@ const LONG = { deadlineMs: 60_000 };
 /** Connections stay open, so that only the adapter's own checks can replace them. */
 const STICKY = { idleTimeoutMs: 600_000 };
 
-async function checkStandby(t: Deno.TestContext, featureLevel: number): Promise<void> {
+async function checkStandby(t: Deno.TestContext): Promise<void> {
   await using primary = await PostgresServer.create("fsync=off");
   await using standby = await primary.createSynchronousStandby();
   await using address = await MovingAddress.open(primary.port);
@@ -19,7 +19,7 @@ async function checkStandby(t: Deno.TestContext, featureLevel: number): Promise<
 
   await t.step("leaves one waiting commit on the server while the standby is away", async () => {
     const pooled = await primary.startPooler("transaction", 20);
-    await using direct = await open(primary.url, {}, { featureLevel });
+    await using direct = await open(primary.url);
     await using behindPooler = await open(pooled);
     await direct.client.put("k", "replicated");
     await standby.crash();
@@ -76,13 +76,7 @@ async function checkStandby(t: Deno.TestContext, featureLevel: number): Promise<
   });
 }
 
-for (const [kind, level] of [["conditional", 5], ["ordered", 6]] as const) {
-  Deno.test(
-    `postgresDatabase() with a synchronous standby and ${kind} appends`,
-    { ignore },
-    (t) => checkStandby(t, level),
-  );
-}
+Deno.test("postgresDatabase() with a synchronous standby", { ignore }, checkStandby);
 
 Deno.test(
   "a watch gets no write that only a restarted, deposed primary has",

@@ -163,24 +163,20 @@ Deno.test("postgresDatabase() orders appends", { ignore }, async (t) => {
   });
 
   await t.step({
-    name: "only after the level is raised, which stops an instance of 0.6.0",
+    name: "in a store of 0.6.0, whose running instance the raise stops",
     ignore: !hasHistory,
     async fn() {
       const { root, program } = await cachedRelease(RELEASES["0.6.0"]);
       const flags = ["--backend", server.url, "--backend-name", "upgraded"];
       await using instance = await serveBackend(flags, program);
       await using old = (await import(`${root}/src/client/mod.ts`)).connect(instance.clientUrl);
+      await old.put("k", "of 0.6.0");
       await using a = await open(server.url, { name: "upgraded" });
       await using b = await open(server.url, { name: "upgraded" });
-      await old.put("k", "of 0.6.0");
-      await contend([old, a.client, b.client]);
-      assertEquals(await orderedCount("upgraded"), 0);
-
-      await using raised = await open(server.url, { name: "upgraded" }, { featureLevel: 6 });
-      await contend([raised.client, a.client, b.client]);
+      await contend([a.client, b.client]);
       assert(await orderedCount("upgraded") > 0);
       await assertRejects(() => old.put("k", "too late", { deadlineMs: 2_000 }));
-      await instance.line("requires feature level 6");
+      await instance.line("requires feature level 7");
       await instance.exited();
       assertEquals((await b.client.get("k"))?.text(), "of 0.6.0");
     },

@@ -1,8 +1,10 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import fs from "node:fs";
+import { historyOf } from "../../../src/api/services/history.ts";
 import { MemberError } from "../../../src/backend/errors.ts";
-import { backupsAmong } from "../../../src/host/backups/backup_file.ts";
+import { backupFile, backupsAmong } from "../../../src/host/backups/backup_file.ts";
 import { BackupSchedule } from "../../../src/host/backups/backup_schedule.ts";
+import { storagesOf } from "../../../src/host/backups/histories.ts";
 import { DirectoryDestination } from "../../../src/server/serve/backups/directory_destination.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { TurningClock } from "../../support/manual_clock.ts";
@@ -10,7 +12,7 @@ import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
 import { backupAt, HOUR_MS } from "./snapshots.ts";
 
-/** A member below level 7 at hour 100, with an hourly schedule that has yet to start. */
+/** A member at hour 100, with an hourly schedule that has yet to start. */
 function scheduled(dir = tempDirectory()) {
   const clock = new TurningClock();
   clock.advance(100 * HOUR_MS);
@@ -48,6 +50,12 @@ function scheduled(dir = tempDirectory()) {
     files,
     place: (hour: number, clusterId = backend.clusterId, revision = 1) =>
       fs.writeFileSync(`${dir}/${backupAt(hour, revision, clusterId).name}`, ""),
+    /** Places a backup as another member's schedule would name it. */
+    placeAutomatic(hour: number): void {
+      const origin = { storages: storagesOf(historyOf(backend)), writer: "automatic" };
+      const { name } = backupFile({ ...backupAt(hour, 1, backend.clusterId), origin });
+      fs.writeFileSync(`${dir}/${name}`, "");
+    },
     restarts: () => files().map((file) => file.followsRestart),
     count: () => files().length,
     start(encrypt = null): void {
@@ -64,7 +72,7 @@ function scheduled(dir = tempDirectory()) {
 
 Deno.test("BackupSchedule takes a backup only when this cluster's newest is an interval old", async () => {
   await using member = scheduled();
-  member.place(99.5);
+  member.placeAutomatic(99.5);
   member.place(100, member.backend.clusterId + 1n);
   member.start();
   await member.asleep();
@@ -74,7 +82,7 @@ Deno.test("BackupSchedule takes a backup only when this cluster's newest is an i
   await member.pass(0.11);
   assertEquals([member.count(), member.monitor.ageMs], [3, 0]);
   // Another member comes first.
-  member.place(101.6);
+  member.placeAutomatic(101.6);
   await member.pass(1.1);
   assertEquals([member.count(), member.monitor.problems()], [4, []]);
 });
@@ -173,10 +181,10 @@ Deno.test("BackupSchedule reports within two minutes that its destination is gon
   await member.pass(2 / 60);
   assertEquals(member.monitor.error, "no such file or directory");
   await member.pass(10 / 3_600);
-  assertEquals([member.count(), member.failures.at(-1)], [
-    1,
-    "the destination no longer has this store's backups",
-  ]);
+  assertEquals(
+    [member.count(), member.failures.at(-1)],
+    [1, "the destination no longer has this store's backups"],
+  );
 });
 
 Deno.test("BackupSchedule reports a destination that hangs", async () => {
@@ -193,10 +201,9 @@ Deno.test("BackupSchedule reports a destination that hangs", async () => {
   await member.asleep();
 });
 
-Deno.test("BackupSchedule names its history from level 7 on, and spares the older names", async () => {
+Deno.test("BackupSchedule names its history, and spares the older names", async () => {
   await using member = scheduled();
   for (let hour = 0; hour < 60; hour++) member.place(99 + hour / 100);
-  await member.backend.reachLevel(7);
   member.start();
   await member.asleep();
   const writers = member.files().map(({ origin }) => origin?.writer);
@@ -207,7 +214,6 @@ Deno.test("BackupSchedule backs up at once beside another history of its cluster
   await using old = scheduled();
   await using emptied = scheduled(old.dir);
   for (const member of [old, emptied]) {
-    await member.backend.reachLevel(7);
     member.start();
     await member.asleep();
   }
@@ -218,7 +224,6 @@ Deno.test("BackupSchedule backs up at once beside another history of its cluster
 
 Deno.test("BackupSchedule links a new member's storage to the history at once", async () => {
   await using member = scheduled();
-  await member.backend.reachLevel(7);
   member.start();
   await member.asleep();
   const { members } = member.backend.machine;

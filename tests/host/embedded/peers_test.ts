@@ -327,10 +327,13 @@ test("close() ends the wait, and releases the storage and all timers", async (al
   await all.sleep(1_000);
   await a.member.close();
   assertEquals([await a.member.ready, await a.member.closed, a.reports], [false, undefined, []]);
-  assertEquals([await kvorum.readLastEntry({ storage: a.storage }), a.clock.timerCount], [{
-    term: 0,
-    index: 0,
-  }, 0]);
+  assertEquals(
+    [await kvorum.readLastEntry({ storage: a.storage }), a.clock.timerCount],
+    [{
+      term: 0,
+      index: 0,
+    }, 0],
+  );
 });
 
 test("invalid options are rejected", async (_all, a, b) => {
@@ -348,7 +351,6 @@ test("invalid options are rejected", async (_all, a, b) => {
       }),
       [{ clusterId: 7n, peers: undefined }, "clusterId requires the option peers"],
       [{ rootPassword: "" }, "Invalid option rootPassword"],
-      [{ rootPassword: "secret", featureLevel: 2 }, "requires a featureLevel"],
     ]
   ) {
     await a.start({ peers: [a.url], ...options });

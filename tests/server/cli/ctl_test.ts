@@ -428,13 +428,6 @@ Deno.test("kvorum uses --cacert, --cert and --key with a TLS server", async () =
   );
 });
 
-Deno.test("kvorum level raise 7 says that it shortens the default history", () =>
-  withCli(async (cli) => {
-    const notice = /five minutes[^]*--auto-compaction-retention/;
-    assertMatch(await cli.succeeds("level raise --help"), /five\s+minutes/);
-    assertMatch(await cli.succeeds("level raise 7"), notice);
-  }));
-
 Deno.test("kvorum increments and touches keys, and raises the feature level on purpose", () =>
   withCli(async (cli, { machine }) => {
     assertEquals(await cli.succeeds("put k v --ttl 60"), "OK\n");

@@ -82,13 +82,13 @@ Deno.test("kvorum kv import and export", async (t) => {
         file.exec("UPDATE data_version SET version = 1 << 56");
       }
       // Without entries, only the result of a write shows that the database has its base already.
-      assertMatch(await run("import", "empty", source), /feature level 5/);
+      assertEquals(await run("import", "empty", source), "");
       assertEquals(await run("import", "empty", source), "");
       {
         using kv = await Deno.openKv(source);
         await appendToLog(kv, "file");
       }
-      assertMatch(await run("import", "far", source), /feature level 5/);
+      assertEquals(await run("import", "far", source), "");
       const checkWith = async (kv, labels) => {
         await assertLogContinues(kv, labels);
         const { versionstamp } = await kv.set(["log", kv.commitVersionstamp()], "");

@@ -97,17 +97,3 @@ Deno.test("kvorum queue and snapshot save open the store of --backend, and creat
   await cli.succeeds(`snapshot restore ${directory}/backup ${backend} --backend-name copy`);
   assertMatch(await cli.succeeds(`queue get q b ${backend} --backend-name copy`), /waiting/);
 });
-
-Deno.test("kvorum queue status and doctor suggest level 6 until the store has it", async () => {
-  const member = new LocalMember();
-  await using served = new ServedMember(member);
-  const cli = new CliRunner(served.url);
-  for (const level of [2, 6]) {
-    for (const line of ["queue status q", "doctor"]) {
-      const { code, stderr } = await cli.run(line.split(" "));
-      const isSuggested = stderr.includes('"kvorum level raise 6"');
-      assertEquals([code, isSuggested, member.machine.level], [0, level < 6, level], line);
-    }
-    await raiseTo6(member);
-  }
-});

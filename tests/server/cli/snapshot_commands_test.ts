@@ -88,10 +88,8 @@ Deno.test("kvorum snapshot restore restores a snapshot, and skips revisions", as
   assertEquals(plain.store.compactRevision, -1);
 
   const pair = "--initial-cluster=default=http://localhost:2380,b=http://localhost:2381";
-  assertStringIncludes(await cli.succeeds(restore("pair", pair)), "has feature level 7");
+  assertStringIncludes(await cli.succeeds(restore("pair", pair)), "agree on a revision");
   assertEquals((await restoredMachine(`${dir}/pair`)).awaitsResume, true);
-  const pinned = await cli.fails(restore("pinned", pair, "--feature-level=6"));
-  assertStringIncludes(pinned, "restore one member");
   await cli.succeeds(restore("kept", "--bump-revision=0"));
   const { store: kept } = await restoredMachine(`${dir}/kept`);
   assertEquals([kept.revision, kept.compactRevision], [4, -1]);

@@ -28,7 +28,7 @@ Deno.test("kvorum snapshot restores an encrypted backup only with its identity",
   await cli.succeeds("put greeting confidential");
   const saved = await cli.succeeds(`snapshot backup ${dir}/b --recipient ${recipient} --json`);
   const { path } = JSON.parse(saved);
-  assertMatch(path, /\/b\/kvorum-\d{8}T\d{9}Z-[0-9a-f]+-r2\.snapshot\.age$/);
+  assertMatch(path, /\/b\/kvorum-\d{8}T\d{9}Z-[0-9a-f]+-r2-h[0-9a-f]+-manual\.snapshot\.age$/);
   assert(!fs.readFileSync(path).includes("confidential"));
   const status = `snapshot status ${dir}/b`;
   assertStringIncludes(await cli.fails(status), "is encrypted: pass --identity FILE");
@@ -192,14 +192,15 @@ Deno.test("kvorum snapshot list shows the histories, between which a restore doe
   const dir = tempDirectory();
   const saved = [];
   // The last has the same cluster ID as the first, and has passed its revision.
-  for (const [level, count] of [[6, 0], [7, 1], [7, 5]]) {
+  for (const count of [0, 1, 5]) {
     const member = new LocalMember();
-    await member.reachLevel(level);
     await using served = new ServedMember(member);
     const cli = new CliRunner(served.url);
     for (let i = 0; i < count; i++) await cli.succeeds("put key value");
     saved.push(JSON.parse(await cli.succeeds(`snapshot backup ${dir} --json`)).path);
   }
+  // A name without a history, as below feature level 7.
+  await Deno.rename(saved[0], saved[0] = saved[0].replace(/-h\w+-manual/, ""));
   const cli = new CliRunner("http://127.0.0.1:1");
   const listed = JSON.parse(await cli.succeeds(`snapshot list ${dir} --json`));
   assertEquals(listed.map(({ file, revision, writer }) => ({ file, revision, writer })), [

@@ -5,7 +5,6 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
-import { LEVEL } from "../../../src/base/level.ts";
 import { Invocation, SHARED_FLAGS } from "../../../src/server/cli/command.ts";
 import { splitCommandLine } from "../../../src/server/cli/command_line.ts";
 import { ctl } from "../../../src/server/cli/ctl.ts";
@@ -87,8 +86,7 @@ for (
     ["a touch without effect", doubles.withIgnoredTouches, "expiry"],
   ]
 ) {
-  test(`catches ${fault} at feature level 5`, async (it) => {
-    await it.open({ featureLevel: 5 });
+  test(`catches ${fault}`, async (it) => {
     const { text } = await verify(it, ["--duration=8s", "--json"], wrap);
     const violations = JSON.parse(text).guarantees.filter(({ verdict }) => verdict === "violated");
     assertEquals(violations.map(({ name }) => name), [guarantee]);
@@ -115,20 +113,9 @@ function faultsOf(kind) {
   ].filter(Boolean);
 }
 
-for (
-  const [kind, featureLevel] of [
-    ["register/", LEVEL],
-    ["expiring/", 3],
-    ["expiring/", LEVEL],
-    ["fenced/", LEVEL],
-    ["election/", LEVEL],
-    ["counter", 5],
-    ["touched", LEVEL],
-  ]
-) {
+for (const kind of ["register/", "expiring/", "fenced/", "election/", "counter", "touched"]) {
   for (const [fault, wrap, guarantee] of faultsOf(kind)) {
-    test(`catches ${fault} of ${kind} at level ${featureLevel}`, async (it) => {
-      await it.open({ featureLevel });
+    test(`catches ${fault} of ${kind}`, async (it) => {
       const names = (await violationsOf(it, wrap, "--duration=2s")).map(({ name }) => name);
       assert(names.includes(guarantee), names.join());
     });
@@ -136,25 +123,20 @@ for (
 }
 
 test("catches two concurrent increments that return one count", async (it) => {
-  await it.open({ featureLevel: 5 });
   const [violation, ...others] = await violationsOf(it, doubles.withTwinIncrements());
   assertEquals([violation.counterexample.summary, others], ["An increment was lost", []]);
 });
 
 test("does not pass a store that keeps an expired key", async (it) => {
-  await it.open({ featureLevel: 5 });
   const { code, text } = await verify(it, ["--duration=3s"], doubles.withLateExpiry);
   assertEquals(code, 2, text);
   assertStringIncludes(text, "expiring/1 has not expired 30 s after the run");
 });
 
-for (const featureLevel of [5, LEVEL]) {
-  test(`passes a sound store at level ${featureLevel}`, async (it) => {
-    await it.open({ featureLevel });
-    const { code, text } = await verify(it, ["--duration=4s"]);
-    assertEquals(code, 0, text);
-  });
-}
+test("passes a sound store", async (it) => {
+  const { code, text } = await verify(it, ["--duration=4s"]);
+  assertEquals(code, 0, text);
+});
 
 /** Runs the command with a client for each of three endpoints, of which the last is wrapped. */
 async function verifyEndpoints(it, wrap) {
@@ -188,12 +170,6 @@ test("passes although an endpoint stays down, unless that has hardly responded",
     assertEquals(code, expected, text);
     assertMatch(text, /ENDPOINT +RESPONSES\none +\d+\ntwo +\d+\nthree +\d+/);
   }
-});
-
-test("leaves the feature level as it is", async (it) => {
-  await it.open({ featureLevel: 3 });
-  assertEquals((await verify(it, ["--duration=6s"])).code, 0);
-  assertEquals((await it.start()).log.machine.level, 3);
 });
 
 test("catches a database whose conditional write is not atomic", async (it) => {

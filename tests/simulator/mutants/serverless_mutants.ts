@@ -230,11 +230,11 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a request may exceed the feature level",
     file: "backend/serverless/shared_log.ts",
-    search: "levelOf(kind) <= this.machine.level",
-    replace: "true",
+    search: "level > featureLevel",
+    replace: "false",
     caughtBy: [
       "backend/serverless/limits_test.ts",
-      "a store's feature level rises only with the featureLevel option",
+      "no request raises a store above its instance's pin",
     ],
   },
   {

@@ -54,6 +54,7 @@ export const CALLERS: ReadonlyMap<string, readonly PeerRole[]> = new Map([
   ["hash/compaction", ALL],
   ["leader/report", ALL],
   ["leader/leave", VOTERS],
+  ["level/automatic", ALL],
   ["level/known", ALL],
   ["level/raise", ALL],
 ]);

@@ -200,8 +200,8 @@ export const VERIFY_COMMAND: Command = {
   description:
     "Runs concurrent clients that write, read, watch and lock a few keys under a new prefix, and " +
     "checks every result. It injects no faults, never compacts, and deletes its keys at the end. " +
-    "From feature level 5 it also checks counters; it never raises the level. " +
-    "It also works against etcd. Servers may restart meanwhile. Exits with 1 if a guarantee was violated, and with 2 if too " +
+    "It also checks counters, except against etcd. Servers may restart meanwhile. " +
+    "Exits with 1 if a guarantee was violated, and with 2 if too " +
     "few operations completed to tell.",
   examples: [
     ["Check a deployment", "kvorum verify --endpoints https://app.example.workers.dev"],

@@ -7,6 +7,7 @@ import type { SharedDatabase } from "../../../backend/serverless/database.ts";
 import { DatabaseRejectedError } from "../../../backend/serverless/errors.ts";
 import type { StoreEvent } from "../../../backend/serverless/events.ts";
 import type { StoreOptions } from "../../../backend/serverless/options.ts";
+import { effectivePin, pinWarning } from "../../../base/level.ts";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { type KvorumClient, KvorumError, status } from "../../../client/mod.ts";
 import type { BackendSettings } from "../../flags/backend_flags.ts";
@@ -14,11 +15,7 @@ import { asCommandError, openBackendDatabase } from "../../serve/data/backend_da
 import { openExistingStore } from "../../../host/serverless/existing_store.ts";
 import { openStore, type Store } from "../../../host/serverless/store.ts";
 import type { Invocation } from "../command.ts";
-import {
-  IGNORED_LEVEL_VARIABLE,
-  LEVEL_VARIABLE_IGNORED,
-  PIN_TOO_LOW,
-} from "../../flags/level_flag.ts";
+import { IGNORED_LEVEL_VARIABLE, LEVEL_VARIABLE_IGNORED } from "../../flags/level_flag.ts";
 
 /**
  * Calls `run` with a client of the store that `open` returns. If it fails after the database has,
@@ -62,8 +59,8 @@ async function warnOfIneffectivePin(
     terminal.printError(`Warning: ${LEVEL_VARIABLE_IGNORED}`);
   }
   if (featureLevel === undefined) return;
-  const { level } = await status(client);
-  if (level > featureLevel) terminal.printError(`Warning: ${PIN_TOO_LOW}. Its level is ${level}`);
+  const warning = pinWarning("--feature-level", featureLevel, (await status(client)).level);
+  if (warning !== null) terminal.printError(`Warning: ${warning}`);
 }
 
 /** Safety: a mistyped name or path must not create a store, whose empty backup would look valid. */
@@ -143,7 +140,13 @@ function optionsOf(
 ): StoreOptions {
   const { signal, deadlineMs } = wait;
   const openTimeoutMs = deadlineMs && Math.ceil(deadlineMs);
-  return { database, featureLevel, lockClockErrorMs, signal: signal ?? undefined, openTimeoutMs };
+  return {
+    database,
+    featureLevel: effectivePin(featureLevel),
+    lockClockErrorMs,
+    signal: signal ?? undefined,
+    openTimeoutMs,
+  };
 }
 
 function explain(error: unknown): never {

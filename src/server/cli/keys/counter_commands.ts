@@ -42,9 +42,7 @@ export const COUNTER_COMMANDS: readonly Command[] = [
     name: "increment",
     usage: "KEY",
     help: "Add to a counter, and print the new count",
-    description:
-      "A missing key counts as 0. If the store's feature level is below 5, this command " +
-      "raises it to 5.",
+    description: "A missing key counts as 0.",
     examples: [[
       "Count hits in a key that expires after a minute",
       "kvorum increment hits/ann --ttl 60",
@@ -59,9 +57,7 @@ export const COUNTER_COMMANDS: readonly Command[] = [
     name: "touch",
     usage: "KEY SECONDS",
     help: "Set when a key expires",
-    description:
-      "Exits with 1 if the key does not exist. If the store's feature level is below 5, this " +
-      "command raises it to 5.",
+    description: "Exits with 1 if the key does not exist.",
     examples: [["Keep a session for another hour", "kvorum touch sessions/7 3600"]],
     run: touch,
   },

@@ -34,8 +34,7 @@ const INSTRUMENT = `Object.assign(globalThis, { requestCount: 0, held: null });
   });`;
 
 /** Opens a store that never polls, and collects the values of the key `k` in `seen`. */
-const follow = (name) =>
-  `await globalThis.store?.close();
+const follow = (name) => `await globalThis.store?.close();
   await open("${name}", { pollIntervalMs: 3600000 });
   const seen = globalThis.seen = [], watch = client.watch("k");
   globalThis.held = globalThis.deliver = null;
@@ -132,7 +131,6 @@ async function checkTabs(t, open, url) {
   });
 
   await t.step(`tabs of ${PREVIOUS} and current ones see each other's writes`, async () => {
-    // The previous release creates the store, at a level that it can read.
     await inPage(old, follow("mixed"));
     await begin("mixed");
     for (const [at, tab] of [writer, old, watcher, old, writer].entries()) {

@@ -5,8 +5,7 @@ import { bundleProgram } from "../../../support/bundle_program.ts";
  * `open(name)` sets the globals `store` and `client`. `stall()` blocks the page's thread until the
  * site's `onStall` has resolved, which freezes the page at an exact point.
  */
-const htmlOf = (script: string) =>
-  `<!doctype html><script type="module">
+const htmlOf = (script: string) => `<!doctype html><script type="module">
 import "${script}";
 globalThis.open = async (name, options) => {
   const database = kvorum.indexedDbDatabase({ name });
@@ -115,8 +114,7 @@ export function raceToCreate(name: string, libraries = "[kvorum, kvorum]"): stri
   return `const stores = [];
   for (const { openStore, indexedDbDatabase } of ${libraries}) {
     const database = indexedDbDatabase({ name: "${name}" });
-    // Every release can open a store of this level.
-    stores.push(await openStore({ database, featureLevel: 3 }));
+    stores.push(await openStore({ database }));
   }
   const results = await Promise.all(stores.map(({ client }, at) => {
     const { compare, op } = ${libraries}[at];

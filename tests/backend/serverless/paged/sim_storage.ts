@@ -102,6 +102,9 @@ export class SimStorage {
 
   /** The IDs of the store's pages. */
   pageIds(): number[] {
+    if (this.#query(`SELECT 1 FROM sqlite_master WHERE name LIKE '%:pages'`).length === 0) {
+      return [];
+    }
     return this.#query(`SELECT id FROM ${PAGES} WHERE id > 0 ORDER BY id`).map(({ id }) => id);
   }
 

@@ -58,10 +58,8 @@ function addScenario(
       const prng = deployment.world.prng.fork("paged");
       using storage = new SimStorage(prng);
       const policy = { isDefault: isPaged, converts: false, cacheBytes: CACHE_BYTES };
-      // A conversion shows in the feature level only if the store starts below the paged one.
-      const options = isPaged ? {} : { featureLevel: 3 };
-      const host = new SimHost(deployment.world, storage, findings, policy, options);
-      const { store } = await deployment.open({ ...options, retainedRevisions: Infinity });
+      const host = new SimHost(deployment.world, storage, findings, policy, {});
+      const { store } = await deployment.open({ retainedRevisions: Infinity });
       const pair = new SimPair(host, store.client);
       const workload = new SimWorkload(pair, prng, (ms) => deployment.sleep(ms));
       await workload.fill();
@@ -180,11 +178,10 @@ addScenario("after a conversion that crashes", ["interrupted conversions"], asyn
   const { storage, host, pair, prng } = run;
   await runWithCrashes(run, 40);
   const inMemory = host.policy;
-  for (
-    let count = 1;
-    (await pair.retry((client) => status(client))).level < 4;
-    count += prng.between(1, count + 2)
-  ) {
+  // A store that opens in memory deletes the pages of an unfinished conversion.
+  const isConverted = () =>
+    pair.retry((client) => status(client)).then(() => storage.pageIds().length > 0);
+  for (let count = 1; !await isConverted(); count += prng.between(1, count + 2)) {
     host.kill();
     host.policy = { ...inMemory, converts: true };
     storage.statementsLeft = count;

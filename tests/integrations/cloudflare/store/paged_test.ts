@@ -2,7 +2,7 @@
  * Paged stores in workerd: conversion from release 0.4.0, full storage, interrupted restores, 1 GB.
  */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { LEVEL } from "../../../../src/base/level.ts";
+import { LEVEL_BEFORE } from "../../../../src/base/level.ts";
 import {
   connect,
   defragment,
@@ -57,19 +57,25 @@ Deno.test("an object of 0.4.0 converts to pages only when it must", {
 }, async (t) => {
   const [old, current] = [await bundleWithRelease("0.4.0", WORKER), await bundleProgram(WORKER)];
   await using workerd = await start(old);
-  const levelOf = async (name: string) => (await withClient(workerd, name, status)).level;
+  const stateOf = async (name: string) => {
+    const { level } = await withClient(workerd, name, status);
+    const sql = (statement: string) => workerd.run("sql", `Store/${name}`, statement);
+    const tables = await sql("SELECT name FROM sqlite_master WHERE name LIKE '%:pages'");
+    const pages = tables.length === 0
+      ? []
+      : await sql(`SELECT id FROM "${tables[0].name}" LIMIT 1`);
+    return { level, isPaged: pages.length > 0 };
+  };
   const hashOf = async (name: string) => (await withClient(workerd, name, hashKv)).hash;
   for (const name of ["grows", "asked"]) assertEquals(await fill(workerd, name, 0, 1_200), null);
   // This release's client does not connect to 0.4.0.
   await workerd.deploy(current);
   const hash = await hashOf("asked");
 
-  await t.step("0.4.0 still opens it after this release has written to it", async () => {
+  await t.step("it rises to the automatic level, and stays unpaged", async () => {
     await workerd.deploy(current);
     assertEquals(await fill(workerd, "grows", 1_200, 1_500), null);
-    assertEquals(await levelOf("grows"), 3);
-    await workerd.deploy(old);
-    assertEquals(await get(workerd, "grows", 1_499), "1499");
+    assertEquals(await stateOf("grows"), { level: LEVEL_BEFORE, isPaged: false });
   });
 
   await t.step("it outgrows 16 MiB under writers and a watcher that notice nothing", async () => {
@@ -96,7 +102,7 @@ Deno.test("an object of 0.4.0 converts to pages only when it must", {
     assertEquals(seen.sort(), Array.from({ length: 600 }, (_, i) => `${keyOf(1_500 + i)} 1`));
     assertEquals((await client.range({ prefix: "key/" }, { countOnly: true })).count, 2_100);
     assertEquals(await client.leases.list(), [lease.id]);
-    assertEquals(await levelOf("grows"), 4);
+    assertEquals(await stateOf("grows"), { level: LEVEL_BEFORE, isPaged: true });
   });
 
   await t.step("featureLevel 4 converts it, however often the process is killed", async () => {
@@ -109,18 +115,21 @@ Deno.test("an object of 0.4.0 converts to pages only when it must", {
       await sleep(delayMs);
     }
     await workerd.deploy(current);
-    assertEquals([await levelOf("asked"), await hashOf("asked")], [4, hash]);
+    assertEquals(await stateOf("asked"), { level: LEVEL_BEFORE, isPaged: true });
+    assertEquals(await hashOf("asked"), hash);
   });
 
-  await t.step("0.4.0 names the feature level of a paged store", async () => {
-    await fill(workerd, "new", 0, 1);
+  await t.step("featureLevel 3 keeps a new store unpaged, but not at that level", async () => {
     await workerd.deploy(withOptions(current, { featureLevel: 3 }));
-    await fill(workerd, "pinned", 0, 1);
+    await fill(workerd, "pinned", 0, 1_200);
+    assertEquals(await stateOf("pinned"), { level: LEVEL_BEFORE, isPaged: false });
+  });
+
+  await t.step("0.4.0 names the feature level that it lacks", async () => {
     await workerd.deploy(old);
-    for (const [name, level] of [["grows", 4], ["asked", 4], ["new", LEVEL]]) {
-      assertMatch((await get(workerd, name, 0)).message, RegExp(`requires feature level ${level}`));
+    for (const name of ["grows", "pinned"]) {
+      assertMatch((await get(workerd, name, 0)).message, /requires feature level 7/);
     }
-    assertEquals(await get(workerd, "pinned", 0), "0");
   });
 });
 
@@ -189,10 +198,10 @@ Deno.test("an object that has lost a page can be salvaged, open or not", { ignor
     await workerd.run("sql", `Store/${name}`, loss);
     await workerd.restart();
     assertEquals(await workerd.run("salvageFrom", `Store/new-${name}`, name), [keyOf(7)]);
-    assertEquals([await get(workerd, `new-${name}`, 7), await get(workerd, `new-${name}`, 8)], [
-      null,
-      "8",
-    ]);
+    assertEquals(
+      [await get(workerd, `new-${name}`, 7), await get(workerd, `new-${name}`, 8)],
+      [null, "8"],
+    );
   }
 });
 

@@ -116,7 +116,6 @@ export class Plain extends KvorumObject {
   inside(use, ...input) {
     const uses = {
       put: (key, byteLength) => this.client.put(key, new Uint8Array(byteLength)),
-      increment: () => this.client.increment("count"),
       addUser: () => new Users(this.client).add("ann", "a password"),
       issueToken: () =>
         kvorum.issueToken(this.client, { permissions: [{ access: "read", range: "a" }] }),

@@ -27,7 +27,7 @@ export interface SqliteOptions {
   /**
    * Keeps the data in pages behind a cache, so that the store can exceed memory and opens in
    * constant time. One process then has the whole file to itself. Opening converts an existing
-   * store, which raises it to feature level 4 and cannot be undone.
+   * store, which cannot be undone.
    *
    * @default {false}
    */
