@@ -23,6 +23,7 @@ import { RANGE_MUTANTS } from "./range_mutants.ts";
 import { READ_REPLICA_MUTANTS } from "./read_replica_mutants.ts";
 import { FAULTY_MEMBER_MUTANTS } from "./faulty_member_mutants.ts";
 import { REGION_MUTANTS } from "./region_mutants.ts";
+import { RESTORE_MUTANTS } from "./restore_mutants.ts";
 import { SERVERLESS_MUTANTS } from "./serverless_mutants.ts";
 import { STORAGE_MUTANTS } from "./storage_mutants.ts";
 import { STORE_MUTANTS } from "./store_mutants.ts";
@@ -39,6 +40,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FAULTY_MEMBER_MUTANTS,
   ...STORAGE_MUTANTS,
   ...BACKUP_MUTANTS,
+  ...RESTORE_MUTANTS,
   ...MEMBER_MUTANTS,
   ...EMBEDDED_MUTANTS,
   ...PEERS_MUTANTS,
