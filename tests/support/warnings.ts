@@ -5,16 +5,21 @@ import { forgetWarnings } from "../../src/platform/warnings.ts";
 const format = globalThis.process?.getBuiltinModule("node:util").format ??
   ((...values) => values.join(" "));
 
-/** Collects the library's warnings until it is disposed, also those that were logged before. */
-export function captureWarnings(): Disposable & { readonly lines: string[] } {
-  const { warn } = console;
+/**
+ * Collects the library's warnings until it is disposed, also those that were logged before.
+ * @param methods The methods of the console whose output it collects.
+ */
+export function captureWarnings(
+  methods: readonly ("warn" | "error")[] = ["warn"],
+): Disposable & { readonly lines: string[] } {
+  const real = Object.fromEntries(methods.map((name) => [name, console[name]]));
   const lines: string[] = [];
   forgetWarnings();
-  console.warn = (...values) => lines.push(format(...values));
+  for (const name of methods) console[name] = (...values) => lines.push(format(...values));
   return {
     lines,
     [Symbol.dispose]() {
-      console.warn = warn;
+      Object.assign(console, real);
       forgetWarnings();
     },
   };

@@ -1,59 +1,21 @@
-import { assert, assertEquals } from "@std/assert";
-import { run } from "../../tools/release/npm_package.ts";
-import {
-  KVORUM,
-  LocalCluster,
-  type Program,
-  type ServerProcess,
-} from "../support/local_cluster.ts";
+/** Each release runs, and this checkout opens its data. The gate has that data in `stored/`. */
+import { assertEquals } from "@std/assert";
+import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
+import {
+  call,
+  contentsOf,
+  contentsOfBackup,
+  fill,
+  FLAGS,
+  metricsOf,
+  saveBackup,
+  STORAGES,
+} from "./member_data.ts";
 import { cachedRelease, hasHistory, RELEASES } from "./releases.ts";
 
-/** Low enough that the data ends up partly in a snapshot and partly in the log. */
-const FLAGS = ["--snapshot-count", "20", "--snapshot-catchup-entries", "2"];
-const EVERYTHING = { key: "AA==", range_end: "AA==" };
-const LEASE = "77";
-
-async function call(member: ServerProcess, path: string, body: unknown) {
-  const response = await member.call<Record<string, never>>(`/v3/${path}`, body);
-  assert(response !== null, `${path} failed:\n${member.lines.join("\n")}`);
-  return response;
-}
-
-async function fill(member: ServerProcess): Promise<void> {
-  await call(member, "lease/grant", { ID: LEASE, TTL: 3_600 });
-  for (let i = 0; i < 50; i++) {
-    const value = btoa(`\xff\x00${i}`.repeat(i === 7 ? 40_000 : i));
-    await call(member, "kv/put", { key: btoa(`key/${i % 30}`), value, lease: i % 9 ? "0" : LEASE });
-  }
-  await call(member, "kv/compaction", { revision: 10 });
-  await call(member, "kv/deleterange", { key: btoa("key/2"), range_end: btoa("key/22") });
-}
-
-/** The keys now and at an older revision, the compaction and the lease. */
-async function contentsOf(member: ServerProcess) {
-  const { header, kvs } = await call(member, "kv/range", EVERYTHING);
-  const lease = await call(member, "lease/timetolive", { ID: LEASE, keys: true });
-  return {
-    revision: header["revision"],
-    kvs,
-    older: (await call(member, "kv/range", { ...EVERYTHING, revision: 12 })).kvs,
-    compacted: await member.call("/v3/kv/range", { ...EVERYTHING, revision: 9 }),
-    lease: [lease.grantedTTL, [...lease.keys].sort()],
-  };
-}
-
-async function metricsOf({ clientUrl }: ServerProcess): Promise<Set<string>> {
-  const text = await (await fetch(`${clientUrl}/metrics`)).text();
-  return new Set(text.match(/(?<=^# TYPE ).*/gm));
-}
-
-function kvorum([deno, ...flags]: Program, ...args: string[]): Promise<string> {
-  return run(deno, [...flags, ...args]);
-}
-
 for (const [version, commit] of Object.entries(RELEASES)) {
-  for (const storage of ["deno-kv", "file"]) {
+  for (const storage of STORAGES) {
     Deno.test(`the ${storage} data of ${version} opens whole, and its metrics remain`, {
       ignore: !hasHistory,
     }, async () => {
@@ -93,32 +55,8 @@ for (const [version, commit] of Object.entries(RELEASES)) {
   );
 
   Deno.test(`a snapshot file of ${version} restores whole`, { ignore: !hasHistory }, async () => {
-    const { program, command } = await cachedRelease(commit);
     const file = `${tempDirectory()}/backup`;
-    await using old = new LocalCluster(1, ["--storage", "memory"], program);
-    await old.start();
-    await fill(old.members[0]);
-    const endpoint = version === "0.1.0" ? "--endpoint" : "--endpoints";
-    await kvorum(command, "snapshot", "save", file, endpoint, old.members[0].clientUrl);
-
-    await using restored = new LocalCluster(1);
-    const [[member], [peerUrl]] = [restored.members, restored.peerUrls];
-    await kvorum(
-      KVORUM.slice(0, -1),
-      "snapshot",
-      "restore",
-      file,
-      "--name",
-      "n1",
-      "--data-dir",
-      restored.dataDir(member),
-      "--initial-cluster",
-      `n1=${peerUrl}`,
-      "--initial-advertise-peer-urls",
-      peerUrl,
-      "--bump-revision=0",
-    );
-    await restored.start();
-    assertEquals(await contentsOf(member), await contentsOf(old.members[0]));
+    const written = await saveBackup(version, file);
+    assertEquals(await contentsOfBackup(file), written);
   });
 }

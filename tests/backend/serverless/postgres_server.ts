@@ -157,6 +157,20 @@ export class PostgresServer implements AsyncDisposable {
     return (await this.#run("psql", "-XAtqwc", text, url)).trim();
   }
 
+  /** The database as a script of SQL. */
+  dump(): Promise<string> {
+    return this.#run("pg_dump", "--no-owner", this.socketUrl());
+  }
+
+  /** Replaces the database with the result of a script from `dump`. */
+  async replaceDatabase(script: string): Promise<void> {
+    const template = this.socketUrl("kvorum", "template1");
+    await this.sql("DROP DATABASE postgres WITH (FORCE)", template);
+    await this.sql("CREATE DATABASE postgres", template);
+    this.#write("dump.sql", script);
+    await this.#run("psql", "-Xq", "--set=ON_ERROR_STOP=1", "--file=dump.sql", this.socketUrl());
+  }
+
   /** How many server processes the instances use. */
   async connectionCount(): Promise<number> {
     return Number(

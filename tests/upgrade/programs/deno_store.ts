@@ -2,12 +2,20 @@
 import { openStore } from "@kvorum/kvorum/serverless";
 import { runStep } from "./store_steps.ts";
 
-const [kind, location, step, rootPassword, version] = Deno.args;
-const versioned = version && { rootPasswordVersion: Number(version) };
-const where = kind === "kv"
-  ? { kv: await Deno.openKv(location) }
-  : { database: (await import(`@kvorum/kvorum/serverless/${kind}`))[`${kind}Database`](location) };
-const store = await openStore({ ...where, rootPassword, ...versioned });
+/** Opens the store at `location`, and returns the output of a step. */
+export async function runOnStore(...args: string[]): Promise<string> {
+  const [kind, location, step, rootPassword, version] = args;
+  const versioned = version && { rootPasswordVersion: Number(version) };
+  using kv = kind === "kv" ? await Deno.openKv(location) : null;
+  const adapter = kv ? null : await import(`@kvorum/kvorum/serverless/${kind}`);
+  const where = kv ? { kv } : { database: adapter[`${kind}Database`](location) };
+  const store = await openStore({ ...where, rootPassword, ...versioned });
+  try {
+    return await runStep(store.client, store.fetch, step, rootPassword);
+  } finally {
+    await store.close();
+  }
+}
+
 // deno-lint-ignore no-console -- the test reads the result
-console.log(await runStep(store.client, store.fetch, step, rootPassword));
-await store.close();
+if (import.meta.main) console.log(await runOnStore(...Deno.args));

@@ -2,12 +2,14 @@
 import { type KvorumClient, Leases, Queue, Roles, Users, work } from "@kvorum/kvorum";
 
 const EVERYTHING = { prefix: "" };
+/** The committed data keeps its lease for this long, also by the wall clock. */
+const CENTURY_SECONDS = 100 * 365 * 86_400;
 
 /** What a host does with its store, by name. Each step returns a value that JSON can carry. */
 const STEPS = {
   /** Writes enough that the data ends up partly in a snapshot and partly in the log. */
   async fill(client: KvorumClient): Promise<unknown> {
-    const { id: lease } = await new Leases(client).grant(3_600);
+    const { id: lease } = await new Leases(client).grant(CENTURY_SECONDS);
     const start = (await client.put("first", "")).revision;
     for (let i = 0; i < 50; i++) {
       const value = new Uint8Array(i % 5 === 2 ? 150_000 : i).fill(0xff - i);
@@ -53,6 +55,11 @@ const STEPS = {
     });
     for (let i = 0; i < 10; i++) await client.put(`filler/${i}`, new Uint8Array(150_000));
     return text;
+  },
+
+  /** Both steps above, with one opening. */
+  async reopen(client: KvorumClient): Promise<unknown> {
+    return { contents: await STEPS.read(client), job: await STEPS.resume(client) };
   },
 };
 
