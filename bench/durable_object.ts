@@ -5,7 +5,7 @@
  *
  * deno task bench durable_object [--only puts,wake,memory,bundle] [--rounds N] [--stores N]
  *
- * With `KVORUM_PACKED=1`, the Worker is built from the installed package.
+ * With `KVORUM_RUN=full`, the Worker is built from the installed package.
  */
 import { gzipSync } from "node:zlib";
 import { Workerd } from "../tests/integrations/cloudflare/workerd.ts";

@@ -3,7 +3,7 @@
  *
  * deno task bench indexeddb [--rounds N]
  *
- * With `KVORUM_PACKED=1`, the page is built from the installed package.
+ * With `KVORUM_RUN=full`, the page is built from the installed package.
  *
  * Both libraries run in one page of Chromium, with a profile on disk and 100-byte values.
  * idb-keyval has no watch, so its writer posts to a `BroadcastChannel`, and the other tab then

@@ -1,5 +1,5 @@
 /**
- * Runs the static checks and the tests. Prints one line per step; a failed step also prints its
+ * Runs the static checks and the quick run. Prints one line per step; a failed step also prints its
  * findings and a hint.
  *
  *     deno task ok               everything
@@ -118,20 +118,10 @@ export const CHECKS: readonly Step[] = [
     advice: "see tools/check_tidy.ts",
     run: (root) => Promise.resolve(checkTidy(root)),
   },
-];
-
-/** Short forms of what CI runs in full. They belong to `ok`, but not to its `checks`. */
-const SAMPLES: readonly Step[] = [
   command(
     "test files",
     ["run", "-A", "--no-check", "tools/load_tests.ts"],
-    "a test file, perhaps of a slow tier, fails as soon as it is imported",
-    { limitMs: 600_000 },
-  ),
-  command(
-    "simulators",
-    ["task", "sweep", "--runs", "1", "--seed", "1", "--jobs", "1"],
-    "replay the seed with the command above",
+    "a test file, perhaps of the full run, fails as soon as it is imported",
     { limitMs: 600_000 },
   ),
 ];
@@ -170,10 +160,10 @@ function report(name: string, ok: boolean, ms: number): void {
   say(`${ok ? "ok    " : "FAILED"} ${name.padEnd(16)} ${(ms / 1000).toFixed(1).padStart(6)} s`);
 }
 
-/** Runs the test suite and returns its tally line. */
+/** Runs the quick run and returns its tally line. */
 async function runSuite(root: string): Promise<{ ok: boolean; line: string }> {
   const startMs = performance.now();
-  const { ok, output } = await runDeno(root, ["task", "test", "--tier=unit,smoke"], {
+  const { ok, output } = await runDeno(root, ["task", "test"], {
     limitMs: TESTS_LIMIT_MS,
   });
   report("tests", ok, performance.now() - startMs);
@@ -184,7 +174,7 @@ async function runSuite(root: string): Promise<{ ok: boolean; line: string }> {
 
 async function main(wanted: readonly string[]): Promise<number> {
   const root = Deno.cwd();
-  const names = [...[...CHECKS, ...SAMPLES].map((step) => step.name), "checks", "tests"];
+  const names = [...CHECKS.map((step) => step.name), "checks", "tests"];
   const unknown = wanted.find((name) => !names.includes(name));
   if (unknown !== undefined) {
     say(`Unknown step "${unknown}". Steps: ${names.join(", ")}.`);
@@ -192,10 +182,7 @@ async function main(wanted: readonly string[]): Promise<number> {
   }
   const chosen = (name: string) => wanted.length === 0 || wanted.includes(name);
   const startMs = performance.now();
-  const steps = [
-    ...CHECKS.filter(({ name }) => chosen("checks") || chosen(name)),
-    ...SAMPLES.filter(({ name }) => chosen(name)),
-  ];
+  const steps = CHECKS.filter(({ name }) => chosen("checks") || chosen(name));
   if (steps.filter(({ run }) => run === checkBundle || run === checkSize).length > 1) {
     await installBundler();
   }

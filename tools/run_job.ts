@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import { takeChildrenCpuSeconds } from "./children_cpu.ts";
 import { isFile } from "./source_files.ts";
 import { type Tally, tallyOf, tallyOfCommand } from "./tally.ts";
-import type { Job } from "./test_plan.ts";
+import type { Job } from "./test_jobs.ts";
 
 /** Modules that load before every test file. */
 const PRELOADS = [
@@ -17,7 +17,7 @@ const PRELOADS = [
 const DRAIN_MS = 5_000;
 
 /** The time limit of a test in the background, which may get only a tenth of a core. */
-const BACKGROUND_ENV = { KVORUM_TEST_SECONDS: Deno.env.get("KVORUM_TEST_SECONDS") ?? "3600" };
+const BACKGROUND_ENV = { KVORUM_TEST_SECONDS: "3600" };
 
 /** The directory of the modules that `writeEntry` has written. */
 let entries: string | undefined;
@@ -95,12 +95,12 @@ export async function runJob(
  * Writes a module that imports `files`, and returns its path. Deno gives each file that it is
  * passed an isolate of its own, and loading the product into each takes longer than most tests.
  */
-export function writeEntry(folder: string, files: readonly string[]): string {
+export function writeEntry(name: string, files: readonly string[]): string {
   if (entries === undefined) {
     entries = Deno.makeTempDirSync({ prefix: "kvorum-tests-" });
     addEventListener("unload", () => Deno.removeSync(entries!, { recursive: true }));
   }
-  const path = `${entries}/${folder.replaceAll("/", "_")}.js`;
+  const path = `${entries}/${name.replaceAll(/\W/g, "_")}.js`;
   const imports = files.map((file) => `import ${JSON.stringify(pathToFileURL(file).href)};\n`);
   Deno.writeTextFileSync(path, imports.join(""));
   return path;

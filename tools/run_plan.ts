@@ -11,22 +11,23 @@ import {
   tallyLine,
   withoutSlowNotices,
 } from "./tally.ts";
-import { type Job, runsAlone, runsInBackground } from "./test_plan.ts";
+import type { Job } from "./test_jobs.ts";
 
 /** Options of {@linkcode runAll}. */
 export interface PlanOptions {
-  /** Whether to print every test and its output. */
-  readonly isVerbose?: boolean;
-  /** Whether to run one job at a time, in the given order. */
-  readonly isSerial?: boolean;
   /** No job starts after this time. Running jobs finish. */
   readonly limitMs?: number;
   /** Receives each job that has passed. */
   readonly onPass?: (job: Job) => void;
 }
 
-/** How many of the slowest processes are listed again at the end. */
+/** How many of the slowest jobs are listed again at the end. */
 const SLOWEST_COUNT = 10;
+
+/** The rolling upgrade allows no failed call, although its leases last only 2 s. */
+function runsAlone({ files }: Job): boolean {
+  return files.includes("tests/upgrade/upgrade_test.ts");
+}
 
 /** Returns a reader of a job's output that names each failed test at once. */
 function failureReporter(job: string): (text: string) => void {
@@ -41,10 +42,10 @@ function failureReporter(job: string): (text: string) => void {
 
 /**
  * Runs one more job at a time than there are cores: tests spend much of their time waiting for a
- * server or a page. Long simulations fill the remaining gaps.
+ * server or a page. Background jobs fill the remaining gaps.
  */
-export async function runAll(jobs: readonly Job[], options: PlanOptions): Promise<Run[]> {
-  const { isVerbose = false, isSerial = false, limitMs = Infinity, onPass } = options;
+export async function runAll(jobs: readonly Job[], options: PlanOptions = {}): Promise<Run[]> {
+  const { limitMs = Infinity, onPass } = options;
   await installBundler();
   let endMs = performance.now() + limitMs;
   const stop = () => endMs = 0;
@@ -56,33 +57,33 @@ export async function runAll(jobs: readonly Job[], options: PlanOptions): Promis
       const files = job.files.length > 1 ? [writeEntry(job.name, job.files)] : job.files;
       const finished = await runJob({ ...job, files }, failureReporter(job.name), isBackground);
       runs.push({ ...finished, job });
-      if (finished.failed === 0 && unexpectedSkips([finished]).length === 0) onPass?.(job);
-      if (isVerbose) say(finished.output);
+      if (finished.failed === 0 && finished.skipped === 0) onPass?.(job);
       // CI may end a run before its summary.
-      else if (finished.failed > 0 && Deno.env.has("CI")) say(failuresIn(finished.output));
+      if (finished.failed > 0 && Deno.env.has("CI")) say(failuresIn(finished.output));
       say(timeLine(finished));
     }
   };
   const pool = (waiting: Iterable<Job>) =>
     Promise.all(Array.from({ length: navigator.hardwareConcurrency + 1 }, () => worker(waiting)));
-  if (isSerial) await worker(jobs);
-  else {
-    const simulations = jobs.filter(runsInBackground).values();
-    const background = worker(simulations, true);
-    await worker(jobs.filter(runsAlone));
-    await pool(jobs.filter((job) => !runsAlone(job) && !runsInBackground(job)).values());
-    await Promise.all([pool(simulations), background]);
-  }
+  const fillers = jobs.filter((job) => job.isBackground).values();
+  const background = worker(fillers, true);
+  await worker(jobs.filter(runsAlone));
+  await pool(jobs.filter((job) => !runsAlone(job) && !job.isBackground).values());
+  await Promise.all([pool(fillers), background]);
   Deno.removeSignalListener("SIGTERM", stop);
   if (runs.length > SLOWEST_COUNT) {
     const slowest = runs.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_COUNT);
-    say(["\nThe slowest processes:", ...slowest.map(timeLine)].join("\n"));
+    say(["\nThe slowest jobs:", ...slowest.map(timeLine)].join("\n"));
   }
   for (const { job, failed, output } of runs) {
     if (failed === 0) continue;
     const commands = replayCommands(job, output).map((command) => `  ${command}`);
     say([`\nFailed in ${job.name}:`, ...commands, failuresIn(output)].join("\n"));
   }
+  const cpuSeconds = runs.reduce((total, run) => total + (run.cpuSeconds ?? 0), 0);
+  const cpu = cpuSeconds === 0 ? "" : `, with ${cpuSeconds.toFixed(0)} s of CPU time`;
+  const seconds = (performance.now() / 1_000).toFixed(0);
+  say(`\nRan ${runs.length} of ${jobs.length} jobs in ${seconds} s${cpu}`);
   return runs;
 }
 
@@ -93,20 +94,17 @@ function timeLine(run: Run): string {
   }`;
 }
 
-function unexpectedSkips(runs: readonly Run[]): string[] {
-  if (!Deno.env.has("CI")) return [];
-  const expected = Deno.env.get("KVORUM_EXPECTED_SKIPS");
-  return runs.flatMap(({ output }) => skippedIn(output))
-    .filter((name) => !expected || !new RegExp(expected).test(name));
-}
-
 /** Prints the tally and returns the exit code. */
-export function conclude(runs: readonly Run[]): number {
-  const skips = unexpectedSkips(runs);
-  for (const name of skips) say(`Skipped in CI, which counts as a failure: ${name}`);
+export function conclude(runs: readonly Run[], { allowsSkips }: { allowsSkips: boolean }): number {
   const sum = (key: keyof Tally) => runs.reduce((total, each) => total + each[key], 0);
-  const failed = sum("failed") + skips.length;
-  const skipped = Math.max(0, sum("skipped") - skips.length);
-  say(tallyLine({ passed: sum("passed"), failed, skipped }));
-  return failed === 0 ? 0 : 1;
+  const [passed, failed, skipped] = [sum("passed"), sum("failed"), sum("skipped")];
+  const skipping = allowsSkips ? [] : runs.filter((run) => run.skipped > 0);
+  for (const { job, output } of skipping) {
+    say(`A skip counts as a failure: ${[job.name, ...skippedIn(output)].join(": ")}`);
+  }
+  const tally = allowsSkips
+    ? { passed, failed, skipped }
+    : { passed, failed: failed + skipped, skipped: 0 };
+  say(tallyLine(tally));
+  return tally.failed === 0 ? 0 : 1;
 }

@@ -17,7 +17,9 @@ const SUMMARY =
  */
 export function tallyOf(output: string, ok: boolean): Tally {
   const summary = [...output.matchAll(SUMMARY)].at(-1);
-  const [passed, failed, skipped] = [1, 2, 3].map((group) => Number(summary?.[group] ?? 0));
+  const [passed, failed, ignored] = [1, 2, 3].map((group) => Number(summary?.[group] ?? 0));
+  // The summary's number omits the skipped steps.
+  const skipped = Math.max(ignored, skippedIn(output).length);
   return { passed, failed: ok ? failed : Math.max(failed, 1), skipped };
 }
 

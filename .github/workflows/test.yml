@@ -19,9 +19,6 @@ jobs:
         os: [ubuntu-latest, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
-    env:
-      # A test may skip for a feature that the system lacks. .ci/run allows no such skip.
-      KVORUM_EXPECTED_SKIPS: "."
     steps:
       - uses: actions/checkout@v5
         with:
@@ -29,12 +26,12 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 26
-      - run: npx -y deno@2.9.11 task test
+      - run: npm test
 
-  # The gate for each change, also `changed` for a pull request, and the full run each night.
+  # The gate for each change, and the full run each night.
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ github.event_name == 'push' && 60 || 360 }}
+    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 60 }}
     container:
       # .ci/install needs root on Debian. Some tests mount a disk, and count on orphans being reaped.
       image: golang:1.27-bookworm
@@ -53,8 +50,6 @@ jobs:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run ${{ github.event_name == 'schedule' && 'full --minutes 330' || '' }}
-      - if: github.event_name == 'pull_request'
-        run: bash .ci/run changed ${{ github.event.pull_request.base.sha }} --minutes 300
 
   sweep:
     if: github.event_name == 'schedule'
@@ -68,4 +63,4 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 26
-      - run: npx -y deno@2.9.11 task sweep --minutes 60
+      - run: npm run deno -- task sweep --minutes 60

@@ -37,6 +37,6 @@ export function nodeProgram(): string[] {
 
 /** What a user types to run this installation's command. */
 export function typedCommand(): string {
-  if (isCheckout && !isCompiled()) return `npx -y deno@${process.versions.deno} task kvorum`;
+  if (isCheckout && !isCompiled()) return "npm run deno -- task kvorum";
   return process.env.npm_command === "exec" ? "npx kvorum" : "kvorum";
 }

@@ -1,12 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
-import { scaled } from "../support/soak.ts";
+import { sized } from "../support/size.ts";
 import { assertPasses, suiteSeeds } from "../sweep/simulator.ts";
 import { PROBED } from "./job_probes.ts";
 import { REMINDED } from "./reminders.ts";
 import { LATE_REQUESTS, simulateChaos } from "./simulated_environment.ts";
 
 /** The number of simulated minutes, each with its own seed. */
-const MINUTES = Number(Deno.env.get("KVORUM_CHAOS_MINUTES") ?? scaled(1, 5));
+const MINUTES = sized(1, 5);
 
 Deno.test("clients lose no write, event, lock or job under simulated network faults", async () => {
   const counts = new Map<string, number>();

@@ -11,7 +11,7 @@ import { KEYS } from "../../src/proto/keys.ts";
 import { bundleProgram } from "../support/bundle_program.ts";
 import { canMount } from "../support/own_mounts.ts";
 import { sleep } from "../support/sleep.ts";
-import { IS_PACKED } from "../support/packed.ts";
+import { IS_PACKED } from "../support/size.ts";
 import { hasHistory } from "../upgrade/releases.ts";
 import { Findings } from "./environment.ts";
 import { ERASURES, type Fault, type FaultName, FAULTS, type Host, type Route } from "./host.ts";

@@ -2,19 +2,17 @@
 import { assert } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { CONTRACT_RUNS } from "../../tools/contract_runs.ts";
-import { IS_GATE } from "../support/gate.ts";
+import { IS_FULL } from "../support/size.ts";
 import { lacks } from "../support/programs.ts";
 import { SEED } from "../support/seed.ts";
 import { HOSTS } from "./hosts/mod.ts";
 
 const PROGRAM = fileURLToPath(new URL("run_contract.ts", import.meta.url));
-/** The long form repeats each fault this many times. */
-const ROUNDS = Number(Deno.env.get("KVORUM_CONTRACT_ROUNDS") ?? 1);
 
 /** Each host has a process of its own, so that one's work does not delay another's clients. */
 async function assertKeepsContract(name: string): Promise<void> {
-  const flags = [...`--host=${name}`.split(" "), `--seed=${SEED}`, `--rounds=${ROUNDS}`];
-  if (IS_GATE) flags.push("--faults=kill", "--workloads=keys");
+  const flags = [...`--host=${name}`.split(" "), `--seed=${SEED}`];
+  if (!IS_FULL) flags.push("--faults=kill", "--workloads=keys");
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: ["run", "--quiet", "-A", PROGRAM, ...flags],
   }).output();
@@ -26,7 +24,7 @@ for (const run of CONTRACT_RUNS) {
   Deno.test({
     name: `${run} keeps the contract`,
     ignore: lacks(...needs),
-    timeout: ROUNDS * 20 * 60_000,
+    timeout: 20 * 60_000,
     fn: () => assertKeepsContract(run),
   });
 }

@@ -4,7 +4,7 @@
  * `--seed N` repeats the random choices of a run. `--level`, from 5 to 7, runs every fault at
  * that feature level; by default the level rises from 6 to 7 during the run.
  *
- * It tests the source. With `KVORUM_PACKED=1` it tests the packed package, as CI does.
+ * It tests the source. With `KVORUM_RUN=full` it tests the packed package, as CI does.
  */
 import { checkArguments, flag } from "../../tools/program.ts";
 import { say } from "../../tools/say.ts";

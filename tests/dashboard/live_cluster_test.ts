@@ -9,7 +9,12 @@ import { until } from "../support/until.ts";
 Deno.test("LiveCluster.addresses changes when a member is replaced, and plots have full names", async () => {
   const document = Object.assign(new EventTarget(), { hidden: false });
   const page = { document, location: { protocol: "http:" } };
+  using restore = new DisposableStack();
   for (const [name, value] of Object.entries(page)) {
+    const real = Object.getOwnPropertyDescriptor(globalThis, name);
+    restore.defer(() =>
+      real ? Object.defineProperty(globalThis, name, real) : delete globalThis[name]
+    );
     Object.defineProperty(globalThis, name, { value, configurable: true });
   }
   const member = new LocalMember();

@@ -9,7 +9,7 @@ import { lacks } from "../support/programs.ts";
 import { SEED } from "../support/seed.ts";
 import { etcdctl } from "../etcdctl/etcdctl.ts";
 import { postgresIgnored, PostgresServer } from "../backend/serverless/postgres_server.ts";
-import { scaled } from "../support/soak.ts";
+import { IS_FULL, sized } from "../support/size.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { Workerd } from "../integrations/cloudflare/workerd.ts";
 import { runtimesIgnored } from "../runtimes/runtimes.ts";
@@ -19,7 +19,6 @@ import { KNOWN_DIFFERENCES } from "./known_differences.ts";
 import { REGRESSIONS } from "./regressions.ts";
 import { type Sequence, toCurl } from "./sequence.ts";
 import { ServerPair } from "./server_pair.ts";
-import { IS_GATE } from "../support/gate.ts";
 
 /** How many sequences of calls and of watches a search tries, and the requests they must yield. */
 interface SearchSize {
@@ -91,7 +90,7 @@ async function comparePairs(
   forWatches: ServerPair,
   { hasGrpc = true } = {},
 ): Promise<void> {
-  const size = scaled(SHORT_SEARCH, LONG_SEARCH);
+  const size = sized(SHORT_SEARCH, LONG_SEARCH);
   const { comparison } = forCalls;
 
   for (const [name, sequence] of Object.entries(REGRESSIONS)) {
@@ -148,7 +147,7 @@ Deno.test({
     await using postgres = await PostgresServer.create("fsync=off");
     const local = SERVER_RUNTIME === "deno" ? "file" : "sqlite";
     const backends = [`${local}:${tempDirectory()}/kv`, postgres.url];
-    for (let round = 0; round < scaled(1, 2); round++, backends.reverse()) {
+    for (let round = 0; round < sized(1, 2); round++, backends.reverse()) {
       const flags = ["--backend-name", `${round}`, "--auto-compaction-retention", "0"];
       await compare(t, ...backends.map((backend) => ["--backend", backend, ...flags]));
     }
@@ -156,7 +155,7 @@ Deno.test({
 });
 
 // The object restarts hundreds of times, even in a short search.
-if (!IS_GATE) {
+if (IS_FULL) {
   Deno.test({
     name: "a Durable Object responds as etcd does while it is evicted, aborted and killed",
     ignore: lacks("etcd") || runtimesIgnored,

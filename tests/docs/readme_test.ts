@@ -21,7 +21,7 @@ Deno.test("the README's three members form a cluster that requires a login", asy
   const blockOf = (language) => section.split(`\`\`\`${language}\n`)[1].split("\n```")[0];
   const directory = tempDirectory();
   Deno.writeTextFileSync(`${directory}/member.mjs`, blockOf("js"));
-  const commands = blockOf("sh").split("\n").map((line) => line.split(" ").slice(3));
+  const commands = blockOf("sh").split("\n").map((line) => line.split(" ").slice(4));
   const put = commands.pop();
 
   await using stack = new AsyncDisposableStack();

@@ -3,7 +3,7 @@ import { until } from "../support/until.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 
 /** The number of leader kills. Each costs an election and a restart. */
-const KILLS = Number(Deno.env.get("KVORUM_KILLS") ?? 3);
+const KILLS = 3;
 
 const COMMAND = [...KVORUM.slice(1, -1)];
 

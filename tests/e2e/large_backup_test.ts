@@ -6,14 +6,14 @@ import { NO_AWS } from "../support/no_aws.ts";
 import { lacks } from "../support/programs.ts";
 import { ShapedLink } from "../support/shaped_link.ts";
 import { sleep } from "../support/sleep.ts";
-import { scaled } from "../support/soak.ts";
+import { sized } from "../support/size.ts";
 import { TcpProxy } from "../support/tcp_proxy.ts";
 import { BOOTSTRAP, machines, runOn } from "./documented_commands.ts";
 import { savedBackups } from "./saved_backups.ts";
 
-const MEBIBYTES = scaled(9, 1_024);
+const MEBIBYTES = sized(9, 1_024);
 /** Either size takes over the 30 s that a bucket's other requests get; the small one per part. */
-const BYTES_PER_SECOND = scaled(250_000, 12_500_000);
+const BYTES_PER_SECOND = sized(250_000, 12_500_000);
 
 Deno.test(`a backup of ${MEBIBYTES} MiB over a slow link costs no call, lock or leadership`, {
   ignore: lacks("weed"),

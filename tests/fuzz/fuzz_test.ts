@@ -6,11 +6,11 @@ import { Crowd, idleStreams } from "./crowd.ts";
 import { fuzz } from "./fuzz.ts";
 import { FuzzTarget } from "./target.ts";
 import { Witness } from "./witness.ts";
-import { scaled } from "../support/soak.ts";
+import { sized } from "../support/size.ts";
 import { until } from "../support/until.ts";
 
 /** Inputs per protocol. */
-const INPUTS = scaled(250, 1_250);
+const INPUTS = sized(250, 1_250);
 const SEED = 1;
 /** The allowed memory growth over a few thousand requests. */
 const GROWTH_BYTES_MAX = 160 * 1_048_576;

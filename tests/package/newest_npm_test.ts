@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertNotMatch } from "@std/assert";
 import { dirname } from "node:path";
 import { newestNpm, node, runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
-import { IS_GATE } from "../support/gate.ts";
+import { IS_FULL } from "../support/size.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { installedTarball } from "./installed.ts";
 import { cloneCheckout, Project, ROOT } from "./project.ts";
@@ -45,7 +45,7 @@ Deno.test("the newest npm installs the tarball, and warns of no script", { ignor
 });
 
 // An install from git builds the package again.
-if (!IS_GATE) {
+if (IS_FULL) {
   Deno.test("the newest npm installs from git, and again with npm ci", { ignore }, async () => {
     const project = await newProject();
     const clone = `${tempDirectory()}/kvorum`;

@@ -5,7 +5,7 @@ import packageJson from "../../package.json" with { type: "json" };
 import { NOT_ON_NPM } from "../../tools/release/library.ts";
 import { pagesOf } from "../docs/examples.ts";
 import { runPages } from "../docs/run_page.ts";
-import { IS_GATE } from "../support/gate.ts";
+import { IS_FULL } from "../support/size.ts";
 import { compareSize } from "../../tools/sizes.ts";
 import { npmProgram } from "../runtimes/npm_program.ts";
 import { bun, node as nodePath, RUNTIMES, runtimesIgnored } from "../runtimes/runtimes.ts";
@@ -34,7 +34,7 @@ await member.close();
 
 for (const [source, runtime] of [["a tarball", "Node"], ["git", "Bun"]]) {
   // An install from git builds the package again.
-  if (IS_GATE && source === "git") continue;
+  if (!IS_FULL && source === "git") continue;
   Deno.test(`npm installs the library and the command from ${source}`, {
     ignore: runtimesIgnored,
   }, (t) => install(t, source, runtime));
@@ -148,12 +148,9 @@ async function install(t, source, manualRuntime) {
   await Deno.remove(directory, { recursive: true });
 }
 
-Deno.test("package.json builds with the Deno that CI tests, and installs a patch of it", () => {
+Deno.test("package.json installs a patch of the Deno that its scripts run", () => {
   const { scripts, optionalDependencies } = packageJson;
-  const ci = Deno.readTextFileSync(`${ROOT}/.ci/run`);
-  const pins = [...new Set(`${scripts.prepare} ${ci}`.match(/(?<=deno@)[\d.]+/g))];
-  assertEquals(pins.length, 1);
-  const [major, minor, patch] = pins[0].split(".").map(Number);
+  const [major, minor, patch] = scripts.deno.split("@")[1].split(".").map(Number);
   for (const range of Object.values(optionalDependencies)) {
     const installed = range.replace("~", "").split(".").map(Number);
     assertEquals(installed.slice(0, 2), [major, minor]);

@@ -2,21 +2,20 @@ import { assertEquals } from "@std/assert";
 import { connect, Live, lock } from "../../src/client/mod.ts";
 import { take } from "../client/transport_suite.ts";
 import { LINKS } from "../support/link_grid.ts";
-import { fullSizeTest } from "../support/size.ts";
-import { scaled } from "../support/soak.ts";
+import { sized } from "../support/size.ts";
 import { assertPasses, suiteSeeds } from "../sweep/simulator.ts";
 import { CLIENT_LINKS, fill, readOverLink, TRICKLE } from "./endurance/client_links.ts";
 import { Rig } from "./endurance/rig.ts";
 
-fullSizeTest(
+Deno.test(
   "A reader uses each link of the grid, and keeps its deadlines and its lock",
   async () => {
-    await assertPasses(CLIENT_LINKS, suiteSeeds(scaled(6, 80)));
+    await assertPasses(CLIENT_LINKS, suiteSeeds(sized(6, 80)));
   },
 );
 
 for (const locking of ["no lock", "lock first", "lock, then reconnect", "lock halfway"]) {
-  fullSizeTest(`A reader survives the collapse of its link: ${locking}`, async () => {
+  Deno.test(`A reader survives the collapse of its link: ${locking}`, async () => {
     const reading = { reader: "one watch", valueBytes: 100_000, lockDelayMs: 200 };
     await readOverLink(new Rig(1), { link: LINKS.collapse, locking, ...reading });
   });

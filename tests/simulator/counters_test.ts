@@ -1,4 +1,4 @@
-import { scaled } from "../support/soak.ts";
+import { sized } from "../support/size.ts";
 import { assertPasses, suiteSeeds } from "../sweep/simulator.ts";
 import { COUNTERS } from "./counters.ts";
 
@@ -13,5 +13,5 @@ const REGRESSION_SEEDS = [
 ];
 
 Deno.test("Member agrees with the model on counters and key leases, under faults", async () => {
-  await assertPasses(COUNTERS, [...REGRESSION_SEEDS, ...suiteSeeds(scaled(4, 20))]);
+  await assertPasses(COUNTERS, [...REGRESSION_SEEDS, ...suiteSeeds(sized(4, 20))]);
 });

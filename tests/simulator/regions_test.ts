@@ -2,7 +2,7 @@ import { assertEquals, assertLess } from "@std/assert";
 import { WHOLE_FRAME_BYTES_MAX } from "../../src/net/peer/peer_limits.ts";
 import { LINKS, megabits } from "../support/link_grid.ts";
 import { SEED } from "../support/seed.ts";
-import { scaled } from "../support/soak.ts";
+import { sized } from "../support/size.ts";
 import { assertPasses, suiteSeeds } from "../sweep/simulator.ts";
 import { RECONFIGURATIONS } from "./reconfigurations.ts";
 import { DistantCluster } from "./regions/distant_cluster.ts";
@@ -70,10 +70,10 @@ Deno.test("A follower's get takes one round trip, and its put two even under loa
 });
 
 Deno.test("Members keep their leader and catch up on every link of the grid", async () => {
-  await assertPasses(REGIONS, suiteSeeds(scaled(10, 20)));
+  await assertPasses(REGIONS, suiteSeeds(sized(10, 20)));
 });
 
 Deno.test("No read is stale while the members change constantly", async () => {
   // In this seed, a delayed frame holds back a heartbeat after the network has healed.
-  for (const seed of [571490207, ...suiteSeeds(scaled(2, 20))]) await RECONFIGURATIONS.run(seed);
+  for (const seed of [571490207, ...suiteSeeds(sized(2, 20))]) await RECONFIGURATIONS.run(seed);
 });

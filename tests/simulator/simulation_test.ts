@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { SEED } from "../support/seed.ts";
-import { scaled } from "../support/soak.ts";
+import { sized } from "../support/size.ts";
 import { NO_OVERRIDES, optionsOf, replayCommand } from "./overrides.ts";
 import { simulateReconfigurations } from "./reconfigurations.ts";
 import { runSeeds } from "./run_seeds.ts";
@@ -9,7 +9,7 @@ import { simulate } from "./simulation.ts";
 import { RAFT } from "./raft_simulators.ts";
 
 /** Number of new seeds to run. */
-const SEARCHED = scaled(3, 40);
+const SEARCHED = sized(3, 40);
 
 /** Seeds that once exposed a bug. */
 function knownSeeds(): number[] {

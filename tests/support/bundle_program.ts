@@ -1,6 +1,6 @@
 /**
- * Bundles a test program that imports `@kvorum/kvorum`. That resolves to the source, or with
- * `KVORUM_PACKED` to the npm package as it is built for a release.
+ * Bundles a test program that imports `@kvorum/kvorum`. That resolves to the source, or in the
+ * gate and the full run to the npm package as it is built for a release.
  */
 import { assertMatch } from "@std/assert";
 import { cpSync } from "node:fs";
@@ -11,7 +11,7 @@ import { installedTarball } from "../package/installed.ts";
 import { npmProgram } from "../runtimes/npm_program.ts";
 import { bundledOnce, ROOT } from "./built_once.ts";
 import { staticImports } from "./packages/static_imports.ts";
-import { IS_PACKED } from "./packed.ts";
+import { IS_PACKED } from "./size.ts";
 import { tempDirectory } from "./temp_directory.ts";
 
 const EXTERNAL = ["cloudflare:workers", "workerd:unsafe", "node:async_hooks"];

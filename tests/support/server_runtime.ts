@@ -1,12 +1,13 @@
 /**
  * Chooses the program that tests spawn as `kvorum`: the command as the npm package bundles it, on
- * Deno. `KVORUM_TEST_RUNTIME=node` or `bun` selects another runtime, and `KVORUM_TEST_SOURCE=1`
- * runs the source on Deno, as JSR does. `Deno.test` always drives the tests.
+ * Deno. `KVORUM_TEST_RUNTIME=node` or `bun` selects another runtime, and the quick run uses the
+ * source on Deno, as JSR does. `Deno.test` always drives the tests.
  */
 import { DENO_HEAP_FLAG } from "../../src/server/installation.ts";
 import type { RuntimeName } from "../../src/server/runtime/runtime.ts";
 import { bun, node } from "../runtimes/runtimes.ts";
 import { builtOnce, ROOT } from "./built_once.ts";
+import { RUN } from "./size.ts";
 import "./no_aws.ts";
 
 /** The runtime that `KVORUM_TEST_RUNTIME` names. */
@@ -23,7 +24,7 @@ export const SOURCE_COMMAND: readonly [string, ...string[]] = [
 /** The program and arguments that run `kvorum` on a runtime, without Deno's sandbox. */
 export async function kvorumCommand(runtime: RuntimeName): Promise<[string, ...string[]]> {
   if (runtime === "deno") {
-    if (Deno.env.has("KVORUM_TEST_SOURCE")) return [...SOURCE_COMMAND];
+    if (RUN === "quick") return [...SOURCE_COMMAND];
     return [...DENO, "--no-config", "--no-lock", await bundledCommand()];
   }
   const program = { node, bun }[runtime];

@@ -1,18 +1,27 @@
-/**
- * Whether this is `deno task test` without arguments. Any other run uses the full sizes, also on
- * other runtimes, whose stand-in for `Deno` has no `env`.
- */
-export const IS_QUICK: boolean = Deno.env?.get("KVORUM_QUICK") === "1";
+/** What the current run changes in a test. tests/README.md describes the three runs. */
 
 /**
- * The size of a costly unit test. Unlike `scaled`, it does not add the file to the soak tier,
- * because CI runs the file at full size in the tier `sized`.
+ * `quick`, `gate` or `full`, and undefined for tests that were named by their path. On other
+ * runtimes, the stand-in for `Deno` has no `env`, and tests have their full size.
  */
-export function sized<T>(quick: T, full: T): T {
-  return IS_QUICK ? quick : full;
+export const RUN: string | undefined = Deno.env === undefined ? "full" : Deno.env.get("KVORUM_RUN");
+
+if (![undefined, "quick", "gate", "full"].includes(RUN)) {
+  throw new Error(`KVORUM_RUN must be quick, gate or full: it is "${RUN}"`);
 }
 
-/** Defines a test that proves nothing at a smaller size. The quick run leaves it out. */
+/** Whether tests have their full size, with every fault, workload and browser engine. */
+export const IS_FULL: boolean = RUN === "full";
+
+/** Whether test programs import the packed package. Otherwise they import the source. */
+export const IS_PACKED: boolean = RUN === "gate" || IS_FULL;
+
+/** The size of a costly test. The full size must check everything that the small one does. */
+export function sized<T>(small: T, full: T): T {
+  return IS_FULL ? full : small;
+}
+
+/** Defines a test that proves nothing at a smaller size, so that only the full run has it. */
 export function fullSizeTest(name: string, run: () => void | Promise<void>): void {
-  if (!IS_QUICK) Deno.test(name, run);
+  if (IS_FULL) Deno.test(name, run);
 }

@@ -3,11 +3,11 @@
  * option takes precedence. `deno task test` preloads this file.
  */
 import { compileFunction } from "node:vm";
-import { IS_PACKED } from "./packed.ts";
+import { sized } from "./size.ts";
 
 /** Several times what the longest test takes on a loaded machine. */
 const LIMIT_SECONDS = Number(
-  Deno.env.get("KVORUM_TEST_SECONDS") ?? (Deno.env.has("KVORUM_SOAK") || IS_PACKED ? 1_200 : 600),
+  Deno.env.get("KVORUM_TEST_SECONDS") ?? sized(600, 1_200),
 );
 
 /** Merges the arguments of any overload of `Deno.test()` into one definition. */

@@ -2,15 +2,14 @@
  * The property tests as a simulator: a seed selects one test file, and runs it with that seed.
  *
  * Left out:
- * - Files outside the unit tier, and long forms: they need outside programs, or take too long for
- *   one run.
+ * - Files that are not unit tests: they need outside programs, or take too long for one run.
  * - The simulators' own tests: the sweep runs those directly.
  * - A comparison of the inputs of two runs: only their tallies are compared, since tests print no
  *   more.
  */
 import { runDeno } from "../../tools/run_deno.ts";
 import { failuresIn, tallyLine, tallyOf } from "../../tools/tally.ts";
-import { isUnitTest, testFiles, withHelpers } from "../../tools/test_plan.ts";
+import { isUnitTest, testFiles, withHelpers } from "../../tools/test_files.ts";
 import type { Simulator } from "./simulator.ts";
 
 /** Whether a unit test draws random input, and is not the test of a simulator. */
@@ -27,7 +26,7 @@ export const PROPERTIES: Simulator = {
   requiredEvents: FILES,
   async run(seed) {
     const file = FILES[seed % FILES.length];
-    const options = { env: { KVORUM_SEED: `${seed}` }, limitMs: 600_000 };
+    const options = { env: { KVORUM_RUN: "full", KVORUM_SEED: `${seed}` }, limitMs: 600_000 };
     const { ok, output } = await runDeno(".", ["task", "test", file], options);
     if (!ok) throw new Error(`${file}: ${failuresIn(output)}`);
     return { digest: tallyLine(tallyOf(output, ok)), events: [file] };

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { existsSync } from "node:fs";
-import { testFiles, withHelpers } from "../../tools/test_plan.ts";
+import { testFiles, withHelpers } from "../../tools/test_files.ts";
 import { PROGRAMS } from "../support/programs.ts";
 
 const STARTS = /\b(?:Command|run|spawn|programPath)\(\s*"([\w.-]+)"/g;

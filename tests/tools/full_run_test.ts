@@ -28,20 +28,14 @@ async function repositoryIn({ root: cwd }) {
   return { cwd, git, ci };
 }
 
-Deno.test("changed runs the jobs of committed and new files, and refuses an unknown base", async () => {
-  await using tree = new FixtureTree(TESTS);
-  const { cwd, git, ci } = await repositoryIn(tree);
-  assertEquals(await ci(["changed", "HEAD"]), [0, "0 passed, 0 failed"]);
-  Deno.writeTextFileSync(`${cwd}/tests/simulator/c_test.ts`, `Deno.test("c", () => {});`);
-  assertEquals(await ci(["changed", "HEAD"]), [0, "1 passed, 0 failed"]);
-
-  Deno.mkdirSync(`${cwd}/src/testing`, { recursive: true });
-  Deno.writeTextFileSync(`${cwd}/src/testing/a.ts`, "");
-  await git("add", ".");
-  await git("commit", "--message=second");
-  assertEquals(await ci(["changed", "HEAD~"], { BREAK: "1" }), [1, "2 passed, 1 failed"]);
-  assertEquals((await ci(["changed", "no-such-commit"]))[0], 2);
-  assertEquals((await ci(["changed"]))[0], 2);
+Deno.test("a skipped test or step fails the full run", async () => {
+  await using tree = new FixtureTree({
+    "tests/simulator/a_test.ts":
+      `Deno.test("passes", (t) => t.step({ name: "no etcdctl", ignore: true, fn() {} }));
+Deno.test.ignore("no loop device", () => {});`,
+  });
+  const { ci } = await repositoryIn(tree);
+  assertEquals(await ci(["full", "tests/simulator"]), [1, "1 passed, 2 failed"]);
 });
 
 Deno.test("the full run resumes on the same tree, and passes only when no job remains", async () => {

@@ -72,7 +72,7 @@ Deno.test("ok ends with the test tally and fails if a test fails", async () => {
   const runTests = fileURLToPath(new URL("../../tools/run_tests.ts", import.meta.url));
   await using tree = new FixtureTree({
     "deno.json": JSON.stringify({ tasks: { test: `deno run -A ${runTests}` } }),
-    "tests/a_test.ts": `Deno.test("passes", () => {});
+    "tests/core/a_test.ts": `Deno.test("passes", () => {});
 Deno.test("fails", () => { throw new Error("planted"); });`,
   });
   const tool = fileURLToPath(new URL("../../tools/ok.ts", import.meta.url));

@@ -1,18 +1,18 @@
 /** A check that selects by path would silently shrink after a move, so each path must match. */
 import { assertEquals } from "@std/assert";
 import { WORKERS_ONLY } from "../../tools/check_examples.ts";
-import { namesJob, ROWS } from "../../tools/ci/changed.ts";
-import { fullJobs, gateJobs } from "../../tools/ci/plans.ts";
+import { fullJobs } from "../../tools/ci/full.ts";
+import { gateJobs } from "../../tools/ci/gate.ts";
+import { CORE_FOLDERS, SMOKE_TESTS } from "../../tools/ci/quick.ts";
 import { CLIENT_PAGES } from "../../tools/docs/api_reference.ts";
 import { EXTERNAL_USERS, EXTRAS_OF_CLIENT, LAYERS, MODULES } from "../../tools/layers.ts";
 import { sourceFiles } from "../../tools/source_files.ts";
-import { jobsOf, LONG_TESTS, SLOWEST, SMOKE_TESTS } from "../../tools/test_plan.ts";
+import { LONG_TESTS } from "../../tools/test_files.ts";
 
 const FILES = sourceFiles(".", ".", /./);
 
 /** The starts of paths that each table has. */
 const TABLES = {
-  "changed.ts": ROWS.flatMap(([paths]) => paths),
   "gate.ts": gateJobs().flatMap(({ files }) => files),
   "layers.ts": [
     ...LAYERS.flatMap(({ names }) => names.map((name) => `src/${name}`)),
@@ -20,8 +20,9 @@ const TABLES = {
     ...EXTERNAL_USERS,
     ...EXTRAS_OF_CLIENT,
   ],
-  "test_plan.ts": [...Object.keys(SMOKE_TESTS), ...SLOWEST, ...LONG_TESTS],
-  "on_node.txt and on_bun.txt": ["node", "bun"].flatMap(jobsOf).flatMap(({ files }) => files),
+  "quick.ts": [...CORE_FOLDERS, ...Object.keys(SMOKE_TESTS)],
+  "test_files.ts": LONG_TESTS,
+  "on_node.txt and on_bun.txt": fullJobs(1).flatMap(({ files }) => files),
   "check_examples.ts": [WORKERS_ONLY],
   "api_reference.ts": CLIENT_PAGES.map(({ path }) => `src${path}`),
 };
@@ -31,9 +32,3 @@ for (const [table, starts] of Object.entries(TABLES)) {
     assertEquals(starts.filter((start) => !FILES.some((file) => file.startsWith(start))), []);
   });
 }
-
-Deno.test("each job that changed.ts names exists", () => {
-  const jobs = [...fullJobs(1), ...jobsOf("unit")];
-  const texts = ROWS.flatMap(([, texts]) => texts);
-  assertEquals(texts.filter((text) => !jobs.some((job) => namesJob(text, job))), []);
-});

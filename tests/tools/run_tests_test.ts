@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { failedIn, tallyLine, tallyOf, withoutSlowNotices } from "../../tools/tally.ts";
-import { SMOKE_TESTS } from "../../tools/test_plan.ts";
+import { SMOKE_TESTS } from "../../tools/ci/quick.ts";
 import { FixtureTree } from "./fixture_tree.ts";
 
 Deno.test("tallyOf() reads every form of Deno's last line", () => {
@@ -52,33 +52,20 @@ async function run(tree: FixtureTree, env: Record<string, string>, ...args: stri
 
 Deno.test("run_tests ends with the tally and a matching exit code", async () => {
   await using tree = new FixtureTree({
-    "tests/a/a_test.ts": `Deno.test("passes", () => {});
+    "tests/core/a_test.ts": `Deno.test("passes", () => {});
 Deno.test.ignore("is skipped", () => {});`,
-    "tests/b/b_test.ts": `Deno.test("fails", () => { throw new Error("planted"); });`,
+    "tests/storage/b_test.ts": `Deno.test("fails", () => { throw new Error("planted"); });`,
   });
   const { output, end } = await run(tree, {});
   assertEquals(end, [1, "1 passed, 1 failed, 1 skipped"]);
-  assertMatch(output, /^ +\d+ s .* tests\/b +0 passed, 1 failed$[^]*^Failed in tests\/b:/m);
-  assertMatch(output, /^FAILED in tests\/b: fails$/m);
+  assertMatch(output, /^ +\d+ s .* other folders +0 passed, 1 failed$[^]*^Failed in unit/m);
+  assertMatch(output, /^FAILED in unit tests in other folders: fails$/m);
   assertStringIncludes(
     output,
-    "\n  KVORUM_QUICK=1 deno task test tests/b/b_test.ts --filter='fails'\n",
+    "\n  KVORUM_RUN=quick deno task test tests/storage/b_test.ts --filter='fails'\n",
   );
   assertEquals(output.includes("passes"), false);
   assertEquals((await run(tree, {}, "--filter=passes")).end, [0, "1 passed, 0 failed"]);
-});
-
-Deno.test("run_tests fails in CI for a skipped test or step, unless it is expected", async () => {
-  await using tree = new FixtureTree({
-    "tests/a_test.ts":
-      `Deno.test("passes", (t) => t.step({ name: "no etcdctl", ignore: true, fn() {} }));
-Deno.test.ignore("no loop device", () => {});`,
-  });
-  const { output, end } = await run(tree, { CI: "true" });
-  assertEquals(end, [1, "1 passed, 2 failed"]);
-  assertMatch(output, /^Skipped in CI.*: no etcdctl$/m);
-  const expecting = { CI: "true", KVORUM_EXPECTED_SKIPS: "loop|etcdctl" };
-  assertEquals((await run(tree, expecting)).end, [0, "1 passed, 0 failed, 1 skipped"]);
 });
 
 function support(name: string): Record<string, string> {
@@ -86,65 +73,45 @@ function support(name: string): Record<string, string> {
   return { [`tests/support/${name}`]: text };
 }
 
-Deno.test("run_tests uses the smaller sizes only without arguments", async () => {
+Deno.test("run_tests uses the full sizes only in the full run", async () => {
   await using tree = new FixtureTree({
     ...support("size.ts"),
     "tests/a/a_test.ts": `import { fullSizeTest, sized } from "../support/size.ts";
-Deno.test(sized("quick", "full"), () => {});
+Deno.test(sized("small", "full"), () => {});
 fullSizeTest("limit", () => {});`,
   });
-  const passed = async (...args: string[]) =>
-    (await run(tree, {}, ...args, "--verbose")).output.match(/^\w+(?= \.\.\. ok )/gm)?.join();
-  assertEquals(await passed(), "quick");
-  assertEquals(await passed("--tier=unit,smoke"), "full,limit");
-  assertEquals(await passed("--tier=sized"), "full,limit");
-  assertEquals(await passed("--tier=all"), "full,limit");
-  assertEquals(await passed("tests/a"), "full,limit");
+  const passed = async (env) =>
+    (await run(tree, env, "tests/a")).output.match(/^\w+(?= \.\.\. ok )/gm)?.join();
+  assertEquals(await passed({}), "small");
+  assertEquals(await passed({ KVORUM_RUN: "gate" }), "small");
+  assertEquals(await passed({ KVORUM_RUN: "full" }), "full,limit");
+  assertEquals((await run(tree, { KVORUM_RUN: "ful" }, "tests/a")).end[0], 1);
 });
 
-Deno.test("run_tests puts each file in the tier that its imports call for", async () => {
-  const imports = (path: string) => `import {\n  scaled,\n} from "${path}";\n`;
-  const rounds = (name: string) => `Deno.test("${name} " + scaled("short", "long"), () => {});`;
+Deno.test("the quick run has the core's tests that start no program", async () => {
+  const passing = `Deno.test("passes", () => {});`;
   await using tree = new FixtureTree({
-    ...support("soak.ts"),
-    "tests/a/server.ts": `export const start = () => new Deno.Command("true");`,
-    "tests/a/plain_test.ts": `Deno.test("plain", () => {});`,
-    "tests/a/model_test.ts": imports("../support/soak.ts") + rounds("model"),
-    "tests/a/server_test.ts": `import "./server.ts";\nDeno.test("server", () => {});`,
-    "tests/a/kill_test.ts": `import "./server.ts";\n${imports("../support/soak.ts")}${
-      rounds("kill")
-    }`,
-    "tests/simulator/world_test.ts": `Deno.test("world", () => {});`,
+    "tests/core/server.ts": `export const start = () => new Deno.Command("true");`,
+    "tests/core/plain_test.ts": passing,
+    "tests/core/server_test.ts": `import "./server.ts";\n${passing}`,
+    "tests/extras/plain_test.ts": passing,
   });
-  const passed = async (...args: string[]) => {
-    const { output } = await run(tree, {}, ...args, "--verbose");
-    return [...output.matchAll(/^(.*) \.\.\. ok /gm)].map(([, name]) => name).sort().join(", ");
-  };
-  assertEquals(await passed(), "model short, plain");
-  assertEquals(await passed("--tier=sized"), "");
-  assertEquals(await passed("--tier=slow"), "server, world");
-  assertEquals(await passed("--tier=soak"), "kill long, model long");
-  assertEquals(
-    await passed("--tier=all"),
-    "kill long, model long, model short, plain, server, world",
-  );
-  assertEquals(await passed("tests/a/"), "kill short, model short, plain, server");
-  assertEquals(await passed("tests/a/kill_test.ts"), "kill short");
-  assertEquals(await passed("--filter", "world"), "world");
-  assertEquals((await run(tree, {}, "--tier=fast")).end[0], 2);
+  assertEquals((await run(tree, {})).end, [0, "1 passed, 0 failed"]);
+  assertEquals((await run(tree, {}, "tests/core")).end, [0, "2 passed, 0 failed"]);
+  assertEquals((await run(tree, {}, "--filter", "passes")).end, [0, "3 passed, 0 failed"]);
 });
 
 Deno.test("run_tests names the file of a test that hangs or leaks in a shared process", async () => {
   await using tree = new FixtureTree({
     ...support("time_limit.ts"),
-    ...support("packed.ts"),
+    ...support("size.ts"),
     "deno.json": `{ "test": { "sanitizeOps": true } }`,
     "tests/a/a_test.ts": `Deno.test("spins", () => { for (;;); });`,
     "tests/a/b_test.ts":
       `Deno.test({ name: "leaks", timeout: 0, fn() { setTimeout(() => {}, 1e6); } });
 Deno.test({ timeout: 0 }, function waits() { return new Promise((end) => setTimeout(end, 700)); });`,
   });
-  const { output, end } = await run(tree, { KVORUM_TEST_SECONDS: "0.5" });
+  const { output, end } = await run(tree, { KVORUM_TEST_SECONDS: "0.5" }, "tests/a");
   assertEquals(end, [1, "1 passed, 2 failed"]);
   assertMatch(output, /^spins => .*a\/a_test.ts:1:6\nerror: Test timed out/m);
   assertMatch(output, /^leaks => .*a\/b_test.ts:1:6\nerror: Leaks detected/m);

@@ -1,11 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
 import { CuttableDisk } from "../e2e/cuttable_disk.ts";
 import { SERVER_RUNTIME } from "../support/server_runtime.ts";
-import { scaled } from "../support/soak.ts";
+import { sized } from "../support/size.ts";
 import { corrupt } from "./corruption.ts";
 import { torture } from "./torture.ts";
 
-const ROUNDS = scaled(5, 20);
+const ROUNDS = sized(5, 20);
 const POWER_LOSSES = 4;
 
 for (const storage of SERVER_RUNTIME === "deno" ? ["deno-kv", "file"] : ["file"]) {

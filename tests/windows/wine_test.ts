@@ -3,7 +3,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { cpSync, existsSync } from "node:fs";
 import { connect } from "../../src/client/mod.ts";
 import { installedTarball } from "../package/installed.ts";
-import { IS_GATE } from "../support/gate.ts";
+import { IS_FULL } from "../support/size.ts";
 import { ROOT } from "../support/built_once.ts";
 import { freePortBlock, freePorts } from "../support/free_ports.ts";
 import { lacks } from "../support/programs.ts";
@@ -155,7 +155,7 @@ Deno.test("the package works on Windows", { ignore: lacks("wine", "script") }, a
   Deno.writeTextFileSync(`${wine.directory}/job.cjs`, JOB);
   await t.step("the README's program", () => runReadme(wine));
   await t.step("three members restart, refuse a second server and back up", () => runCluster(wine));
-  if (IS_GATE) return;
+  if (!IS_FULL) return;
   await t.step(
     "a restored member outlasts a scanner, and a lost lock ends its job",
     () => restoreBesideScanner(wine),

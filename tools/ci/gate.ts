@@ -1,7 +1,26 @@
-/** The tests that the gate runs besides the README's command. */
+/** The gate, which every change must pass. */
 import { MUTANTS } from "../../tests/simulator/mutants/mutants.ts";
 import { CONTRACT_RUNS } from "../contract_runs.ts";
-import { contractJob, filterFor, type Job, shortJob } from "../test_plan.ts";
+import { testFiles } from "../test_files.ts";
+import { commandJob, contractJob, fileJob, inRun, type Job, unitJobs } from "../test_jobs.ts";
+import { isQuick } from "./quick.ts";
+
+/** The jobs that the full run has too: the README's command, and the build that others need. */
+export const FIRST_JOBS: readonly Job[] = [
+  commandJob("npm test", "bash", ".ci/fresh", "npm", "test"),
+  commandJob("build", "deno", "run", "-A", "--no-check", "tools/ci/build.ts"),
+];
+
+/** The steps of `deno task ok` that read the source. The others check the examples and the tools. */
+const CHECKS = [
+  ["server modules"],
+  ["web modules", "pure modules"],
+  ["format", "lint", "layers", "tidy"],
+  ["docs", "publish", "browser bundle", "script sizes"],
+];
+
+/** The runs of the contract that only repeat a host, in another engine or at an older level. */
+const REPEATED_HOST = /firefox|webkit|--level/;
 
 /** Every title contains the empty string. */
 const WHOLE = [""];
@@ -9,7 +28,7 @@ const ONLY_MUTANTS: readonly string[] = [];
 
 /**
  * Each file is a job, which runs the tests of its mutants and those whose titles contain a listed
- * text. A unit test that is listed here runs at full size. Paths omit `tests/` and `_test.ts`.
+ * text. Paths omit `tests/` and `_test.ts`.
  */
 const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
   // Regression seeds
@@ -22,8 +41,8 @@ const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
 
   // Each release's stored data
   "integrations/cloudflare/previous_object": WHOLE,
-  "upgrade/data": ["opens whole", "restores whole"],
-  "upgrade/serverless": WHOLE,
+  "upgrade/stored_members": WHOLE,
+  "upgrade/stored_serverless": WHOLE,
 
   // Runtimes
   "package/runtimes": WHOLE,
@@ -51,7 +70,7 @@ const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
   "server/cli/signal_targets": ONLY_MUTANTS,
   "integrations/cloudflare/access": ONLY_MUTANTS,
   "integrations/cloudflare/client/ended_requests": ONLY_MUTANTS,
-  "integrations/cloudflare/object": ONLY_MUTANTS,
+  "integrations/cloudflare/object": ["reaches the store through the binding"],
   "integrations/cloudflare/overrides/plain_object": ONLY_MUTANTS,
   "integrations/cloudflare/overrides/subclass": ONLY_MUTANTS,
   "integrations/cloudflare/store/same_store": ONLY_MUTANTS,
@@ -77,13 +96,21 @@ export function hasGateJob(file: string): boolean {
   return Object.keys(GATE_TESTS).some((name) => file === `tests/${name}_test.ts`);
 }
 
-/** The gate's jobs of test files, and a short run of the contract on each host. */
-export function gateTestJobs(): Job[] {
+/** The README's command, the other unit tests, the checks, the listed files and each host. */
+export function gateJobs(): Job[] {
+  const checks = CHECKS.map((steps) => ({
+    ...commandJob(`check ${steps.join(", ")}`, "deno", "task", "ok", ...steps),
+    isBackground: true,
+  }));
   const listed = Object.entries(GATE_TESTS).map(([name, titles]) => {
     const ofMutants = MUTANTS.filter(({ caughtBy }) => caughtBy[0] === `${name}_test.ts`)
       .map(({ caughtBy }) => caughtBy[1]);
-    return shortJob(`tests/${name}_test.ts`, [filterFor([...titles, ...ofMutants])]);
+    return fileJob(`tests/${name}_test.ts`, [...titles, ...ofMutants]);
   });
-  return [...CONTRACT_RUNS.map(contractJob), ...listed]
-    .map((job) => ({ ...job, env: { ...job.env, KVORUM_GATE: "1" } }));
+  const tests = [
+    ...unitJobs(testFiles("tests").filter((file) => !isQuick(file))),
+    ...listed,
+    ...CONTRACT_RUNS.filter((run) => !REPEATED_HOST.test(run)).map(contractJob),
+  ];
+  return [...FIRST_JOBS, ...checks, ...inRun("gate", tests)];
 }

@@ -16,10 +16,3 @@ export function treeHash(): string {
 export function isCheckedOut(tree: string): boolean {
   return git("status", "--porcelain") === "" && treeHash() === tree;
 }
-
-/** The files that have changed since the checkout forked from `base`, committed or not. */
-export function changedSince(base: string): string[] {
-  const tracked = git("diff", "-z", "--name-only", "--no-renames", "--merge-base", base, "--");
-  const untracked = git("ls-files", "-z", "--others", "--exclude-standard");
-  return `${tracked}${untracked}`.split("\0").filter((path) => path !== "");
-}

@@ -1,22 +1,21 @@
 /**
  * Runs CI's jobs, and ends with the line `N passed, M failed`.
  *
- *     .ci/run [WORD...]                the gate, or its jobs whose names contain a word
- *     .ci/run full [WORD...]           the full run, without the jobs that have passed on this tree
- *     .ci/run changed BASE [WORD...]   the part of the full run for the files changed since BASE
- *     .ci/run measure [WORD...]        the gate, one job at a time; rewrites cpu_seconds.json
- *     --minutes N                      start no job after N minutes; exit with 3 if any remain
- *     --list                           print the jobs instead of running them
+ *     .ci/run [WORD...]        the gate, or its jobs whose names contain a word
+ *     .ci/run full [WORD...]   the full run, without the jobs that have passed on this tree
+ *     --minutes N              start no job after N minutes; exit with 3 if any remain
+ *     --list                   print the jobs instead of running them
+ *
+ * A skipped test counts as a failure, because .ci/install provides every program.
  */
 import { checkArguments, flag, refuse } from "../program.ts";
 import { conclude, runAll } from "../run_plan.ts";
 import { say } from "../say.ts";
-import type { Job } from "../test_plan.ts";
-import { jobsForChanges } from "./changed.ts";
-import { measure } from "./cpu_seconds.ts";
-import { changedSince, isCheckedOut, treeHash } from "./git.ts";
+import type { Job } from "../test_jobs.ts";
+import { fullJobs } from "./full.ts";
+import { gateJobs } from "./gate.ts";
+import { isCheckedOut, treeHash } from "./git.ts";
 import { passesOn, recordPass } from "./pass_record.ts";
-import { fullJobs, gateJobs } from "./plans.ts";
 
 function named(jobs: readonly Job[], words: readonly string[]): readonly Job[] {
   const unknown = words.find((word) => !jobs.some(({ name }) => name.includes(word)));
@@ -34,16 +33,12 @@ async function run(jobs: readonly Job[], onPass: (job: Job) => void = () => {}):
     return 0;
   }
   const runs = await runAll(jobs, { limitMs: Number(minutes) * 60_000, onPass });
-  const elapsed = (performance.now() / 60_000).toFixed(1);
-  say(`\nRan ${runs.length} of ${jobs.length} jobs in ${elapsed} minutes`);
-  return conclude(runs) || (runs.length < jobs.length ? 3 : 0);
+  return conclude(runs, { allowsSkips: false }) || (runs.length < jobs.length ? 3 : 0);
 }
 
-/** Runs the full run, or with `base` only its jobs for the files changed since that commit. */
-function runFull(words: readonly string[], base?: string): Promise<number> {
+function runFull(words: readonly string[]): Promise<number> {
   const tree = treeHash();
-  const all = named(fullJobs(parseInt(tree.slice(0, 7), 16)), words);
-  const jobs = base === undefined ? all : jobsForChanges(all, changedSince(base));
+  const jobs = named(fullJobs(parseInt(tree.slice(0, 7), 16)), words);
   if (!isCheckedOut(tree)) {
     say("The checkout has uncommitted changes, so this run skips no job and records no pass");
     return run(jobs);
@@ -54,22 +49,8 @@ function runFull(words: readonly string[], base?: string): Promise<number> {
   return run(remaining, ({ name }) => recordPass(tree, name));
 }
 
-function main(words: readonly string[]): Promise<number> {
-  const [mode, ...rest] = words;
-  switch (mode) {
-    case "full":
-      return runFull(rest);
-    case "changed":
-      return runFull(rest.slice(1), rest[0] ?? refuse("Name a commit: .ci/run changed BASE"));
-    case "measure":
-      return (Deno.args.includes("--list") ? run : measure)(named(gateJobs(), rest));
-    default:
-      return run(named(gateJobs(), words));
-  }
-}
-
 checkArguments(import.meta.url);
 const words = Deno.args.filter((arg, i) =>
   !arg.startsWith("-") && Deno.args[i - 1] !== "--minutes"
 );
-Deno.exit(await main(words));
+Deno.exit(await (words[0] === "full" ? runFull(words.slice(1)) : run(named(gateJobs(), words))));

@@ -9,7 +9,7 @@ import { turn, until } from "../../client/recipes/fixture.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { TurningClock } from "../../support/manual_clock.ts";
 import { next, raiseTo6 } from "./job_calls.ts";
-import { IS_QUICK } from "../../support/size.ts";
+import { IS_FULL } from "../../support/size.ts";
 
 function test(name, run) {
   Deno.test(name, async () => {
@@ -155,7 +155,7 @@ test("a job costs the same reads and events with 50 and with 500 waiters", async
   assertEquals(await costWith(49), await costWith(451));
 });
 
-if (!IS_QUICK) {
+if (IS_FULL) {
   test("a member holds at most 10,000 waiters", async ({ addWaiters, stops, errors, pass }) => {
     addWaiters(10_001);
     await pass(0);

@@ -3,7 +3,7 @@
  */
 import { assert } from "@std/assert";
 import { sleep } from "../../chaos/environment.ts";
-import { scaled } from "../../support/soak.ts";
+import { sized } from "../../support/size.ts";
 import { until } from "../../support/until.ts";
 import { checkOut, hasHistory } from "../../upgrade/releases.ts";
 import { Fleet, INSTANCE_PROGRAM, plainStore } from "./fleet.ts";
@@ -11,7 +11,7 @@ import { postgresIgnored, PostgresServer } from "./postgres_server.ts";
 import { attempt } from "./registers.ts";
 
 /** How often each fault happens. */
-const ROUNDS = scaled(1, 3);
+const ROUNDS = sized(1, 3);
 const RELEASE_0_4 = "21d00275";
 
 /** The two servers by their current roles. */

@@ -194,7 +194,7 @@ const BASE = {
   read: 4,
   gone: 3,
 };
-const RUNS = Number(Deno.env.get("KVORUM_RAFT_RUNS") ?? sized(10, 60));
+const RUNS = sized(10, 60);
 
 function check(weights: Record<string, number>, make: (seed: number) => History): Promise<void> {
   return fc.assert(

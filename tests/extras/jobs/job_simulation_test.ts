@@ -1,11 +1,11 @@
 /** Seeded runs of workers, producers and crashes against a model of a queue. */
 import { assertEquals } from "@std/assert";
 import { SEED } from "../../support/seed.ts";
-import { scaled } from "../../support/soak.ts";
+import { sized } from "../../support/size.ts";
 import { REQUIRED_EVENTS, simulateJobs } from "./simulation/simulate.ts";
 
 /** Four consecutive seeds cover each way of claiming. */
-const SEED_COUNT = scaled(4, 40);
+const SEED_COUNT = sized(4, 40);
 /**
  * Each reaches a past fault. The faults also have direct tests, since a seed changes with the code.
  */

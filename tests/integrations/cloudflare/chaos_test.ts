@@ -14,10 +14,10 @@ import { REMINDED } from "../../chaos/reminders.ts";
 import { runtimesIgnored as ignore } from "../../runtimes/runtimes.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { SEED } from "../../support/seed.ts";
-import { scaled } from "../../support/soak.ts";
+import { sized } from "../../support/size.ts";
 import { Workerd } from "./workerd.ts";
 
-const RESTARTS = scaled(6, 48);
+const RESTARTS = sized(6, 48);
 const OBJECT = "Open/chaos";
 
 /** Delays the clients' traffic on demand, because the runtime evicts only an idle object. */
@@ -92,7 +92,7 @@ Deno.test("outside clients of a restarting Durable Object lose nothing", { ignor
   const written = await historyOf(truth, "register/", Infinity);
   registers.check(written.map(({ value }) => value), findings);
   assertEquals(findings.violations, []);
-  for (const what of ["writes", "register writes", "locks held", ...scaled([], REMINDED)]) {
+  for (const what of ["writes", "register writes", "locks held", ...sized([], REMINDED)]) {
     assert(findings.counts.has(what), `no ${what}: ${findings}`);
   }
   assertEquals(workerd.log.match(/kvorum: .*/g), null);
@@ -105,6 +105,6 @@ Deno.test("binding clients of a restarting Durable Object lose nothing", { ignor
   const { violations, counts } = await workerd.run("chaos", OBJECT, request);
   assertEquals(violations, []);
   assert(counts.writes > 0 && counts["locks held"] > 0, JSON.stringify(counts));
-  assertEquals(scaled([], REMINDED).filter((what) => !counts[what]), []);
+  assertEquals(sized([], REMINDED).filter((what) => !counts[what]), []);
   assertEquals(workerd.log.match(/kvorum: .*/g), null);
 });

@@ -8,7 +8,7 @@ import { npmProgram } from "../../runtimes/npm_program.ts";
 import { runtimesIgnored } from "../../runtimes/runtimes.ts";
 import { ChromiumPage } from "../../support/chromium.ts";
 import { Firefox } from "../../support/firefox.ts";
-import { sampleOfEngines } from "../../support/gate.ts";
+import { sized } from "../../support/size.ts";
 import { LocalCluster } from "../../support/local_cluster.ts";
 import { lacks } from "../../support/programs.ts";
 import { TcpProxy } from "../../support/tcp_proxy.ts";
@@ -194,7 +194,7 @@ Deno.test("A page that writes through hooks", {
     () => checkDraft(second.page, endpoints, client),
   );
   await t.step("each user gets a client", () => checkUsers(second.page, endpoints));
-  for (const [name, open] of sampleOfEngines(Object.entries(ENGINES))) {
+  for (const [name, open] of Object.entries(ENGINES).slice(0, sized(1, Infinity))) {
     await using resources = new AsyncDisposableStack();
     const tab = await open(site.url, resources);
     await until(() => tab.evaluate('"show" in globalThis'));

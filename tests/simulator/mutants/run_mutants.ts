@@ -7,10 +7,10 @@
  *     --part K/N                        only the Kth of N equal parts of those
  *     --simulate N                      look for each bug in simulator seeds 1 to N instead
  */
-import { hasGateJob } from "../../../tools/ci/gate.ts";
 import { checkArguments, flag } from "../../../tools/program.ts";
 import { say } from "../../../tools/say.ts";
-import { filterFor, isUnitTest } from "../../../tools/test_plan.ts";
+import { isUnitTest } from "../../../tools/test_files.ts";
+import { filterFor } from "../../../tools/test_jobs.ts";
 import { copyTree, type Mutant, mutate, sourceOf } from "./mutant_source.ts";
 import { MUTANTS } from "./mutants.ts";
 
@@ -37,23 +37,18 @@ async function deno(
     args,
     cwd: folder,
     ...options,
-    // A bundle of the command per mutant would be wasted.
-    env: { CI: "1", NO_COLOR: "1", KVORUM_TEST_SOURCE: "1", ...options.env },
+    // The quick run has the gate's sizes, and builds no package for each mutant.
+    env: { CI: "1", NO_COLOR: "1", KVORUM_RUN: "quick", ...options.env },
   }).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
   return { code: killedBy === null ? code : null, output };
-}
-
-/** A unit test without a job of its own in the gate runs only in the README's command. */
-function sizeInGate(path: string): Record<string, string> {
-  return isUnitTest(path) && !hasGateJob(path) ? { KVORUM_QUICK: "1" } : { KVORUM_GATE: "1" };
 }
 
 function runTests(folder: string, file: string, titles: readonly string[]): Promise<Run> {
   const path = `tests/${file}`;
   const args = [...TEST, "--fail-fast", filterFor(titles), path];
   const seconds = isUnitTest(path) ? UNIT_TEST_SECONDS : PROGRAM_TEST_SECONDS;
-  const env = { ...sizeInGate(path), KVORUM_TEST_SECONDS: `${seconds}` };
+  const env = { KVORUM_TEST_SECONDS: `${seconds}` };
   return deno(folder, args, { env, signal: AbortSignal.timeout(PROCESS_MS_MAX) });
 }
 

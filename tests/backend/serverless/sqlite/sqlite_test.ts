@@ -11,9 +11,8 @@ import { run } from "../../../../tools/release/npm_package.ts";
 import { npmProgram } from "../../../runtimes/npm_program.ts";
 import { node, RUNTIMES, runtimesIgnored } from "../../../runtimes/runtimes.ts";
 import { installedPackage } from "../../../support/bundle_program.ts";
-import { IS_PACKED } from "../../../support/packed.ts";
+import { IS_PACKED, sized } from "../../../support/size.ts";
 import { SEED } from "../../../support/seed.ts";
-import { scaled } from "../../../support/soak.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 import { until } from "../../../support/until.ts";
 import { checkDatabase } from "../database_suite.ts";
@@ -126,7 +125,7 @@ Deno.test("a corrupt SQLite file is reported, and never read as an older store",
     variants.push(intact.slice().fill(0, page, page + 4_096));
   }
   const used = [...intact.keys()].filter((at) => intact[at] !== 0);
-  for (let i = 0; i < scaled(100, 3_000); i++) {
+  for (let i = 0; i < sized(100, 3_000); i++) {
     const at = used[prng.between(0, used.length)];
     variants.push(intact.with(at, intact[at] ^ 1 << prng.between(0, 8)));
   }

@@ -10,7 +10,7 @@ import {
   semaphore,
 } from "../../../../src/client/mod.ts";
 import { TestCluster } from "../../../../src/testing/mod.ts";
-import { scaled } from "../../../support/soak.ts";
+import { sized } from "../../../support/size.ts";
 import { countBelow, turn, until, withClient } from "../fixture.ts";
 import { intercept, keysIn } from "../intercept.ts";
 
@@ -74,7 +74,7 @@ async function costPerWaiter(hold, waiterCount, clientCount) {
 for (const [name, hold] of Object.entries(RECIPES)) {
   Deno.test(`${name}() costs a waiter no more in a long line`, async () => {
     const short = await costPerWaiter(hold, 100, 10);
-    const long = await costPerWaiter(hold, scaled(200, 1_000), 10);
+    const long = await costPerWaiter(hold, sized(200, 1_000), 10);
     for (const unit of Object.keys(short)) {
       assert(long[unit] > 0 && long[unit] <= 1.2 * short[unit], JSON.stringify({ short, long }));
     }

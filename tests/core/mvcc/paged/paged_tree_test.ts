@@ -8,9 +8,8 @@ import { PagedCursor, PagedTree } from "../../../../src/core/mvcc/paged/paged_tr
 import { Pager } from "../../../../src/core/mvcc/paged/pager.ts";
 import { COUNT, SIZE } from "../../../../src/core/mvcc/paged/tree_node.ts";
 import { SEED } from "../../../support/seed.ts";
-import { scaled } from "../../../support/soak.ts";
-import { MemoryPages } from "./memory_pages.ts";
 import { sized } from "../../../support/size.ts";
+import { MemoryPages } from "./memory_pages.ts";
 
 /** A tree that can be saved and opened again. */
 class StoredTree {
@@ -40,7 +39,7 @@ class StoredTree {
 const numbered = (n: number) => latin1Bytes(`key/${String(n).padStart(7, "0")}`);
 
 Deno.test("PagedTree agrees with a sorted map, for short and long keys, and leaks no page", () => {
-  for (let seed = SEED; seed < SEED + scaled(2, 16); seed++) {
+  for (let seed = SEED; seed < SEED + sized(2, 16); seed++) {
     const prng = new SeededPrng(seed);
     const stored = new StoredTree(256, seed % 2 === 0 ? 1 : 100_000);
     const model = new Map<string, [value: number, count: number, size: number]>();

@@ -18,7 +18,7 @@ import type { PagedBackup } from "../../../../src/core/state_machine/paged/paged
 import { convertToPaged } from "../../../../src/core/state_machine/paged/paged_import.ts";
 import { PagedMachine } from "../../../../src/core/state_machine/paged/paged_machine.ts";
 import { SEED } from "../../../support/seed.ts";
-import { scaled } from "../../../support/soak.ts";
+import { sized } from "../../../support/size.ts";
 import { MemoryPages } from "../../mvcc/paged/memory_pages.ts";
 import { batch, compaction, deleteRange, leaseRevoke } from "../batches.ts";
 import { plainKeyValue, plainResult } from "../plain_result.ts";
@@ -293,10 +293,10 @@ class Pair {
 
 Deno.test("PagedMachine agrees with a machine in memory, through crashes and migrations", () => {
   const seen = new Set<string>();
-  const seedCount = scaled(6, 12);
+  const seedCount = sized(6, 12);
   for (let seed = SEED; seed < SEED + seedCount; seed++) {
     try {
-      new Pair(seed, seen).run(scaled(400, 1_500));
+      new Pair(seed, seen).run(sized(400, 1_500));
     } catch (cause) {
       throw new Error(`Repeat with KVORUM_SEED=${seed}`, { cause });
     }
@@ -326,7 +326,7 @@ Deno.test("PagedMachine agrees on users, alarms, databases and malformed command
       assertEquals(contentsOf(restored), contentsOf(memory));
       assertEquals(tablesOf(restored), tablesOf(memory));
     }),
-    { numRuns: scaled(30, 1_000) },
+    { numRuns: sized(30, 1_000) },
   );
 });
 
@@ -336,7 +336,7 @@ Deno.test("PagedMachine agrees on counters and key leases, through checkpoints a
   let paging = newPaging();
   let [memory, paged] = [new Machine(), PagedMachine.create(paging)];
   const reasons = new Set();
-  for (let i = 0; i < scaled(1_500, 10_000); i++) {
+  for (let i = 0; i < sized(1_500, 10_000); i++) {
     const leases = [...memory.leases.list()].map(({ id }) => id);
     const command = i === 0 ? raiseLevelCommand(5) : randomCounterCommand(prng, leases);
     const entry = batch([command], { clockMs: i * 100 });

@@ -1,7 +1,7 @@
 /** Tabs of the simulated browser that a test drives step by step. */
 import { suiteSeeds } from "../../../sweep/simulator.ts";
 import type { Scripts } from "./browser.ts";
-import { scriptsOf } from "./scripts.ts";
+import { bundleScripts } from "./scripts.ts";
 import { OPTIONS, type Site, USERS, withSite } from "./site.ts";
 
 /** A token function whose request fails. */
@@ -65,7 +65,7 @@ export function scripted(
   script: (stage: ReturnType<typeof stageOf>) => Promise<void>,
 ): () => Promise<void> {
   return async () => {
-    const scripts = await scriptsOf(Deno.env.get("KVORUM_TABS_RELEASE"));
+    const scripts = await bundleScripts();
     for (const seed of suiteSeeds(3)) await withSite(seed, (it) => script(stageOf(it, scripts)));
   };
 }

@@ -1,8 +1,7 @@
 /**
  * Tabs with browser replicas, through changes of user, faulty tokens, freezes, cleared site data
  * and sign-outs. `app_tab.ts` checks every value that a tab gets, and this file checks the stored
- * copies, the writes and the recovery. `KVORUM_TRACE=1` prints a run's steps, and
- * `KVORUM_TABS_RELEASE=0.9.0` runs an earlier release.
+ * copies, the writes and the recovery. `KVORUM_TRACE=1` prints a run's steps.
  *
  * Left out, because the tests in real browsers have them: passwords, full and blocked storage, a
  * worker script that does not load, and the faults of WebKit's and Firefox's IndexedDB.
@@ -12,14 +11,13 @@ import { Findings } from "../../../chaos/environment.ts";
 import { outcomeOf, type Simulator } from "../../../sweep/simulator.ts";
 import { AppTab, TOKEN_FAULTS, type Visit } from "./app_tab.ts";
 import type { Scripts } from "./browser.ts";
-import { scriptsOf } from "./scripts.ts";
+import { bundleScripts } from "./scripts.ts";
 import { type Site, USERS, withSite } from "./site.ts";
 
 const STEP_COUNT = 30;
 const TABS_MAX = 4;
 /** Longer than a token lasts, plus the longest pause before a tab takes over a worker. */
 const RECOVERY_SECONDS = 120;
-const RELEASE = Deno.env.get("KVORUM_TABS_RELEASE");
 const IS_TRACED = Deno.env.has("KVORUM_TRACE");
 
 class TabsRun {
@@ -98,7 +96,7 @@ class TabsRun {
         pick(this.#loaded.filter(({ page }) => !page.realm.isRunning))?.show(),
       "open a tab": (_, pick) => {
         const userId = pick([...USERS, undefined, undefined]);
-        this.#openTab(visit.hasSubject && RELEASE === undefined ? userId : undefined);
+        this.#openTab(visit.hasSubject ? userId : undefined);
       },
       "close a tab": (tab) => tab.page.realm.end(),
       "close a replica": (tab) => tab.replica?.close().then(() => tab.page.realm.end()),
@@ -238,7 +236,7 @@ export const TABS: Simulator = {
     "OutcomeUnknownError",
   ],
   async run(seed) {
-    const bundled = await (scripts ??= scriptsOf(RELEASE));
+    const bundled = await (scripts ??= bundleScripts());
     return outcomeOf(await withSite(seed, (site) => new TabsRun(site, bundled).run()));
   },
 };

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { assertLikeDeno, STEPS } from "../../../extras/deno_kv/compare.ts";
 import { runtimesIgnored } from "../../../runtimes/runtimes.ts";
 import { bundleProgram } from "../../../support/bundle_program.ts";
-import { scaled } from "../../../support/soak.ts";
+import { sized } from "../../../support/size.ts";
 import { Workerd } from "../workerd.ts";
 
 Deno.test("openKv() in a Worker", { ignore: runtimesIgnored }, async (t) => {
@@ -29,7 +29,7 @@ Deno.test("openKv() in a Worker", { ignore: runtimesIgnored }, async (t) => {
   });
 
   await t.step("random programs behave like Deno KV", async () => {
-    for (let seed = 31; seed <= 30 + scaled(2, 10); seed++) {
+    for (let seed = 31; seed <= 30 + sized(2, 10); seed++) {
       await assertLikeDeno(seed, await run(`program/${seed}/${STEPS}`));
     }
   });

@@ -18,7 +18,7 @@ import { runtimesIgnored as ignore } from "../../../runtimes/runtimes.ts";
 import { bundleProgram } from "../../../support/bundle_program.ts";
 import { KVORUM, LocalCluster } from "../../../support/local_cluster.ts";
 import { sleep } from "../../../support/sleep.ts";
-import { scaled } from "../../../support/soak.ts";
+import { sized } from "../../../support/size.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 import { until } from "../../../support/until.ts";
 import { hasHistory } from "../../../upgrade/releases.ts";
@@ -235,7 +235,7 @@ Deno.test("a large object survives a kill, and its backup restores into a cluste
   ignore,
   timeout: 40 * 60_000,
 }, async () => {
-  const count = scaled(10_000, 250_000);
+  const count = sized(10_000, 250_000);
   await using workerd = await start(await bundleProgram(WORKER));
   for (let from = 0; from < count; from += 10_000) {
     assertEquals(await fill(workerd, "large", from, from + 10_000, 4_000), null);
