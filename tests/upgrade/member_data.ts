@@ -19,12 +19,17 @@ const LEASE = "77";
 /** The committed data keeps its lease for this long. */
 const CENTURY_SECONDS = 100 * 365 * 86_400;
 
-export async function call(member: ServerProcess, path: string, body: unknown) {
-  const response = await member.call<Record<string, never>>(`/v3/${path}`, body);
+/** A response of the gateway, or what was read from several. */
+type Json = Record<string, never>;
+
+/** Makes a call that must succeed. */
+export async function call(member: ServerProcess, path: string, body: unknown): Promise<Json> {
+  const response = await member.call<Json>(`/v3/${path}`, body);
   assert(response !== null, `${path} failed:\n${member.lines.join("\n")}`);
   return response;
 }
 
+/** Writes keys, a lease, a compaction and a deletion. */
 export async function fill(member: ServerProcess): Promise<void> {
   await call(member, "lease/grant", { ID: LEASE, TTL: CENTURY_SECONDS });
   for (let i = 0; i < 50; i++) {
@@ -36,7 +41,7 @@ export async function fill(member: ServerProcess): Promise<void> {
 }
 
 /** The keys now and at an older revision, the compaction and the lease. */
-export async function contentsOf(member: ServerProcess) {
+export async function contentsOf(member: ServerProcess): Promise<Json> {
   const { header, kvs } = await call(member, "kv/range", EVERYTHING);
   const lease = await call(member, "lease/timetolive", { ID: LEASE, keys: true });
   return {
@@ -59,7 +64,7 @@ function kvorum([deno, ...flags]: Program, ...args: string[]): Promise<string> {
 }
 
 /** Fills a member of a release, saves its backup to `file`, and returns its contents. */
-export async function saveBackup(version: string, file: string) {
+export async function saveBackup(version: string, file: string): Promise<Json> {
   const { program, command } = await cachedRelease(RELEASES[version]);
   await using old = new LocalCluster(1, ["--storage", "memory"], program);
   await old.start();
@@ -70,7 +75,7 @@ export async function saveBackup(version: string, file: string) {
 }
 
 /** Restores a backup with this checkout, and returns the contents of the restored member. */
-export async function contentsOfBackup(file: string) {
+export async function contentsOfBackup(file: string): Promise<Json> {
   await using restored = new LocalCluster(1);
   const [[member], [peerUrl]] = [restored.members, restored.peerUrls];
   await kvorum(

@@ -11,7 +11,7 @@ export const FIRST_JOBS: readonly Job[] = [
   commandJob("build", "deno", "run", "-A", "--no-check", "tools/ci/build.ts"),
 ];
 
-/** The steps of `deno task ok` that read the source. The others check the examples and the tools. */
+/** The steps of `deno task ok` for the source. The others check the examples and the tools. */
 const CHECKS = [
   ["server modules"],
   ["web modules", "pure modules"],
