@@ -44,11 +44,12 @@ export interface ReadBackupOptions {
 /**
  * A destination of backups, with their interval and encryption. Get one from `bucketBackups` or
  * `directoryBackups`, and pass it to a host as the option `backup`. It holds no connection, and
- * several hosts can share it.
+ * the members or instances of one store can share it.
  */
 export interface Backups {
   /**
-   * Lists the verified backups of all stores in the destination, oldest first.
+   * Lists the verified backups of all stores in the destination, oldest first. A missing directory
+   * has none.
    *
    * @throws {KvorumError} with code `UNAVAILABLE` if the destination cannot be read
    */

@@ -124,7 +124,8 @@ for (const store of ["--data-dir data", "--backend sqlite:app.db", "--backend fi
     const [uploading, resumed] = [Promise.withResolvers(), Promise.withResolvers()];
     let isDown = true;
     s3.intercept = async ({ query }) => {
-      if (isDown) return s3Error(403, "AccessDenied");
+      // A new store does not start without a listing.
+      if (isDown && !query.has("list-type")) return s3Error(403, "AccessDenied");
       if (!query.has("partNumber")) return;
       uploading.resolve();
       await resumed.promise;

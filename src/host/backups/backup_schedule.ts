@@ -2,11 +2,12 @@
 import type { ListedBackup } from "../../backend/backups.ts";
 import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import { reasonOf } from "../../base/command_error.ts";
+import { NO_MEMBER } from "../../base/ids.ts";
 import { withoutPasswords } from "../../base/url_password.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
 import { pause, waitAtMost } from "../../platform/wait.ts";
-import { BackupAttempts, type BackupSettings } from "./backup_attempts.ts";
+import { BackupAttempts, type BackupSettings, type Need } from "./backup_attempts.ts";
 import type { BackupFile } from "./backup_file.ts";
 import { BackupMonitor } from "./backup_monitor.ts";
 import { listedBackup } from "./histories.ts";
@@ -23,6 +24,8 @@ const EARLY_SHARE = 0.1;
 const CHECK_MS = 120_000;
 /** The delays after failures. The interval caps them too. */
 const RETRY: Backoff = { minMs: 10_000, maxMs: 600_000 };
+/** A host that closes waits this long for a backup. Supervisors usually kill it after 30 s. */
+const FINISH_MS_MAX = 20_000;
 /** A host that stops waits this long for the abort of its upload. */
 const STOP_MS_MAX = 2_000;
 
@@ -39,6 +42,12 @@ export class BackupSchedule implements HostBackups {
   #call: Promise<ListedBackup | null> | null = null;
   /** The wall time of the last attempt that succeeded. A frozen host's other clock may stop. */
   #checkedMs = -Infinity;
+  #hasStarted = false;
+  /**
+   * The revision of the backup that the start has taken, until a later one follows. A short program
+   * writes after it, so it does not spare a call or `finish` a backup of those writes.
+   */
+  #startRevision: number | null = null;
 
   constructor(settings: BackupSettings, host: BackupHost) {
     this.#settings = settings;
@@ -50,11 +59,24 @@ export class BackupSchedule implements HostBackups {
   }
 
   start(opened: Promise<boolean>): void {
+    this.#hasStarted = true;
     this.#run(opened).catch((error) => this.#report(error));
   }
 
   backUpIfDue(): Promise<ListedBackup | null> {
     return this.#call ??= this.#backUpForCall().finally(() => this.#call = null);
+  }
+
+  async finish(): Promise<void> {
+    const { backend } = this.#host;
+    // Without a leader or a database, no backup can succeed.
+    if (!this.#hasStarted || this.#stop.signal.aborted || backend.leader === NO_MEMBER) return;
+    const ended = this.backUpIfDue().catch(isReported).then(() => true);
+    if (await waitAtMost(backend.clock, FINISH_MS_MAX, ended)) return;
+    this.#report(
+      `the host closed after waiting ${FINISH_MS_MAX / 1_000} s for this backup; a program can ` +
+        "await backUpIfDue() before close()",
+    );
   }
 
   stop(): void {
@@ -73,10 +95,13 @@ export class BackupSchedule implements HostBackups {
     const retry = { ...RETRY, maxMs: Math.min(RETRY.maxMs, intervalMs) };
     const drawDueMs = () => (1 + PLATFORM_PRNG.next() * STAGGER_SHARE) * intervalMs;
     let dueMs = intervalMs;
-    for (let failures = 0; !signal.aborted;) {
+    for (let failures = 0, isFirst = true; !signal.aborted; isFirst = false) {
       const { newestMs } = this.monitor;
       while (this.#attempt !== null) await this.#untilIdle();
-      const hasSucceeded = await this.#begin(dueMs, opened).then(() => true, isReported);
+      const hasSucceeded = await this.#begin({ dueMs, isFirst }, opened).then(
+        () => true,
+        isReported,
+      );
       if (this.monitor.newestMs !== newestMs) dueMs = drawDueMs();
       failures = hasSucceeded ? 0 : failures + 1;
       const waitMs = hasSucceeded
@@ -90,18 +115,23 @@ export class BackupSchedule implements HostBackups {
   async #backUpForCall(): Promise<ListedBackup | null> {
     const { intervalMs, location } = this.#settings;
     // An attempt that a freeze has interrupted may fail, and this call then makes its own.
+    const { revision } = this.#host.backend.machine.store;
+    const lacksWrites = () => revision > (this.#startRevision ?? Infinity);
     while (this.#attempt !== null) {
       const saved = await this.#untilIdle();
-      if (saved) return listedBackup(saved);
+      if (saved && !lacksWrites()) return listedBackup(saved);
     }
+    const revisionMin = lacksWrites() ? revision : 0;
     const dueMs = (1 - EARLY_SHARE) * intervalMs;
     const sinceCheckMs = Math.abs(this.#host.backend.clock.wallMs() - this.#checkedMs);
-    const isKnown = sinceCheckMs < CHECK_MS && this.monitor.error === "";
+    const isKnown = sinceCheckMs < CHECK_MS && this.monitor.error === "" && revisionMin === 0;
     if (isKnown && this.#attempts.ageMs < dueMs && !this.#stop.signal.aborted) return null;
-    const saved = await this.#begin(dueMs, Promise.resolve(true)).catch((cause) => {
-      const message = `Cannot back up to ${location}: ${withoutPasswords(reasonOf(cause))}`;
-      throw new KvorumError("UNAVAILABLE", message, { cause });
-    });
+    const saved = await this.#begin({ dueMs, revisionMin }, Promise.resolve(true)).catch(
+      (cause) => {
+        const message = `Cannot back up to ${location}: ${withoutPasswords(reasonOf(cause))}`;
+        throw new KvorumError("UNAVAILABLE", message, { cause });
+      },
+    );
     return saved && listedBackup(saved);
   }
 
@@ -110,8 +140,14 @@ export class BackupSchedule implements HostBackups {
     return await this.#attempt?.catch(isReported);
   }
 
-  #begin(dueMs: number, opened: Promise<boolean>): Promise<BackupFile | null> {
-    return this.#attempt = this.#attempts.backUpIfOlder(dueMs, opened).then((saved) => {
+  #begin(
+    { isFirst, ...need }: Need & { readonly isFirst?: boolean },
+    opened: Promise<boolean>,
+  ): Promise<BackupFile | null> {
+    return this.#attempt = this.#attempts.backUpIfNeeded(need, opened).then((saved) => {
+      if (saved !== null || need.revisionMin) {
+        this.#startRevision = isFirst ? saved!.revision : null;
+      }
       this.monitor.error = "";
       this.#checkedMs = this.#host.backend.clock.wallMs();
       return saved;

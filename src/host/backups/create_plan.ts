@@ -9,7 +9,7 @@ import { checkOptions, type OptionList } from "../../platform/options.ts";
 import type { Cipher } from "./age.ts";
 import type { BackupFile } from "./backup_file.ts";
 import { BackupSchedule } from "./backup_schedule.ts";
-import { chooseBackup } from "./choose_backup.ts";
+import { chooseBackup, describeBackup } from "./choose_backup.ts";
 import type { OpenDestination } from "./destination.ts";
 import { listedBackup } from "./histories.ts";
 import type { BackupHost, BackupPlan, HostBackups } from "./plan.ts";
@@ -83,6 +83,17 @@ class Plan implements BackupPlan {
     const { location, intervalMs } = this;
     const encryption = () => this.#encryption();
     return new BackupSchedule({ location, intervalMs, open: this.#open, encryption }, host);
+  }
+
+  async objectToNewStore(): Promise<Error | null> {
+    const newest = (await this.#files()).at(-1);
+    if (newest === undefined) return null;
+    return new KvorumError(
+      "FAILED_PRECONDITION",
+      `Cannot start a new, empty store: ${this.location} has backups, so data may have been lost ` +
+        `(the newest was ${describeBackup(newest)}). Restore a backup, choose another ` +
+        "destination, or delete those backups",
+    );
   }
 
   async list(): Promise<ListedBackup[]> {

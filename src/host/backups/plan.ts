@@ -43,6 +43,11 @@ export interface HostBackups extends AsyncDisposable {
   start(opened: Promise<boolean>): void;
   /** Implements the method of this name. Call it only while clients are served. */
   backUpIfDue(): Promise<ListedBackup | null>;
+  /**
+   * Takes the backup that is due before the host closes, if `start` was called. It waits for a
+   * limited time, and reports a failure instead of rejecting.
+   */
+  finish(): Promise<void>;
   /** Begins to stop, without waiting. */
   stop(): void;
 }
@@ -55,6 +60,14 @@ export interface BackupPlan extends Backups {
   /** Loads the encryption. Rejects with a `TypeError` if a recipient is invalid. */
   prepare(): Promise<void>;
   attach(host: BackupHost): HostBackups;
+  /**
+   * Call it before a host creates a store. If the destination has backups, the host has probably
+   * lost its data, and this returns the error to fail with. Check first that the store is still
+   * missing, because another instance or member may have created it and taken those backups.
+   *
+   * @throws {KvorumError} with code `UNAVAILABLE` if the destination cannot be listed
+   */
+  objectToNewStore(): Promise<Error | null>;
 }
 
 /**

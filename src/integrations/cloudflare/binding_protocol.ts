@@ -44,6 +44,7 @@ export interface BindingMethods {
   kvorumRestore(
     backup: ReadableStream<Uint8Array>,
     byteLength: number,
+    takenMs?: number,
   ): Promise<null | BindingError>;
   /** Does nothing but renew the object's CPU limit. */
   kvorumPing(): Promise<void>;

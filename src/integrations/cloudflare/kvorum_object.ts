@@ -226,8 +226,9 @@ export class KvorumObject extends DurableObject {
   async kvorumRestore(
     backup: ReadableStream<Uint8Array>,
     byteLength: number,
+    takenMs?: number,
   ): Promise<null | BindingError> {
-    return await this.#host.restore(backup, byteLength).then(() => null, bindingErrorOf);
+    return await this.#host.restore(backup, byteLength, takenMs).then(() => null, bindingErrorOf);
   }
 
   /**

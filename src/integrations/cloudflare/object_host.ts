@@ -199,12 +199,16 @@ export class ObjectHost {
   }
 
   /** Creates the store from a backup, and sets the alarm for the jobs and leases in it. */
-  async restore(backup: ReadableStream<Uint8Array>, byteLength: number): Promise<void> {
+  async restore(
+    backup: ReadableStream<Uint8Array>,
+    byteLength: number,
+    takenMs?: number,
+  ): Promise<void> {
     const { state: { storage }, options } = this.#context;
     // Safety: a store whose tables were dropped may still be open, and would write to the new
     // pages.
     if (this.#opening !== null && !hasStore(storage)) await this.#stopForDeletion();
-    await restoreIntoStorage(storage, options, backup, byteLength);
+    await restoreIntoStorage(storage, options, backup, byteLength, takenMs);
     // The restore has succeeded in any case, and `#start` logs a failure.
     await this.open();
   }

@@ -108,16 +108,18 @@ export async function serveBackend(
   const timers = [PLATFORM_CLOCK.every(DAY_MS, noteFiles)];
   if (compaction?.mode === "periodic") timers.push(compactPeriodically(log, compaction, logger));
   const failure = await untilShutdown(log, signal);
-  for (const timer of [...timers, backups]) timer?.stop();
+  for (const timer of timers) timer.stop();
   logger.log("info", "server/serve", "stopping", { "cluster-id": formatId(log.clusterId) });
   streams.abort();
   await clients.close();
+  await backups?.finish();
   return failure === undefined ? 0 : 1;
 }
 
 /** Returns null if `signal` aborts while the database is unavailable. */
 async function openLog(
-  { clientPort, maintenance: { compaction, quotaBytes, memory }, keepsAllHistory }: ServeOptions,
+  { backup, clientPort, maintenance: { compaction, quotaBytes, memory }, keepsAllHistory }:
+    ServeOptions,
   backend: BackendSettings,
   logger: Logger,
   resources: AsyncDisposableStack,
@@ -141,6 +143,7 @@ async function openLog(
       featureLevel: effectivePin(backend.featureLevel),
       lockClockErrorMs: backend.lockClockErrorMs,
       database: await openBackendDatabase(backend, resources),
+      objectToNewStore: () => backup?.objectToNewStore(),
       clock: SERVER_CLOCK,
       signal,
       clientUrls: clientPort.advertiseUrls,

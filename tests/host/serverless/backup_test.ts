@@ -136,19 +136,17 @@ Deno.test("restoreStore() changes nothing if its argument is no backup, or the s
   await (await openStore({ kv })).close();
 });
 
-Deno.test("restoreStore() marks its store if the backup cannot be listed or opened", async () => {
+Deno.test("restoreStore() marks its store only once a backup is chosen", async () => {
   const directory = tempDirectory();
-  const sources = [
-    [() => Promise.reject(new Error("expired token")), "expired token"],
-    [() => createReadStream(`${directory}/missing`), "ENOENT"],
-  ];
   for (const paged of [false, true]) {
-    for (const [at, [source, cause]] of sources.entries()) {
-      const location = () => ({
-        database: sqliteDatabase(`${directory}/${paged}${at}`, { paged }),
-      });
-      await assertRejects(() => restoreStore(source(), location()), Error, cause);
-      await assertRejects(() => openStore(location()), StoreDataError, "did not finish");
-    }
+    const location = (name: string) => ({
+      database: sqliteDatabase(`${directory}/${name}${paged}`, { paged }),
+    });
+    const unchosen = Promise.reject(new Error("no backup"));
+    await assertRejects(() => restoreStore(unchosen, location("first")), Error, "no backup");
+    await (await openStore(location("first"))).close();
+    const unreadable = createReadStream(`${directory}/missing`);
+    await assertRejects(() => restoreStore(unreadable, location("second")), Error, "ENOENT");
+    await assertRejects(() => openStore(location("second")), StoreDataError, "did not finish");
   }
 });

@@ -3,6 +3,7 @@ import { concatBytes, EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/error_message.ts";
 import { SHA256_BYTES } from "../../../base/sha256.ts";
 import { createSha256 } from "../../../platform/hashes.ts";
+import type { ListedBackup } from "../../backups.ts";
 import { StoreDataError } from "../errors.ts";
 
 /** The content of a backup: all of it, or its chunks in order. */
@@ -24,8 +25,8 @@ export function chunksOf(source: BackupSource): AsyncGenerator<Uint8Array, void>
 
 /**
  * Runs `mark`, which keeps a restore's target from opening empty, and only then returns the backup
- * or its failure. Reading starts at once, because a promise or a Node.js stream that fails without
- * a reader ends the program.
+ * or its failure. Reading starts at once, because a Node.js stream that fails without
+ * a reader ends the program. A promise that rejects has chosen no backup, so nothing is marked.
  *
  * @throws {TypeError} before `mark` runs, if `pending` is neither a backup nor a promise
  */
@@ -33,8 +34,9 @@ export async function afterMarking<T>(
   pending: BackupSource | Promise<BackupSource>,
   mark: () => Promise<T>,
 ): Promise<{ readonly backup: BackupSource; readonly marked: T }> {
-  if (pending instanceof Uint8Array) return { backup: pending, marked: await mark() };
-  const chunks = pending instanceof Promise ? chunksOnceResolved(pending) : chunksOf(pending);
+  const source = await pending;
+  if (source instanceof Uint8Array) return { backup: source, marked: await mark() };
+  const chunks = chunksOf(source);
   const first = chunks.next();
   // deno-lint-ignore kvorum/no-silent-catch -- the backup's reader gets this error
   first.catch(() => {});
@@ -47,10 +49,9 @@ export async function afterMarking<T>(
   return { backup: resumed(first, chunks), marked };
 }
 
-async function* chunksOnceResolved(
-  pending: Promise<BackupSource>,
-): AsyncGenerator<Uint8Array, void> {
-  yield* chunksOf(await pending);
+/** When a backup was taken (ms since 1970), if it is a result of `Backups.read`. */
+export function timeOf(backup: BackupSource): number | undefined {
+  return (backup as Partial<ListedBackup>).time?.getTime();
 }
 
 async function* resumed(

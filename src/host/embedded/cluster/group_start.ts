@@ -20,7 +20,9 @@ const WORDING: Wording = {
  * @param closing Aborts when the program closes the member.
  */
 export function groupStart(
-  settings: PeerSettings & Pick<GroupSettings, "peers" | "peerUrls" | "clusterToken" | "clusterId">,
+  settings:
+    & PeerSettings
+    & Pick<GroupSettings, "peers" | "peerUrls" | "clusterToken" | "clusterId" | "objectToNewStore">,
   closing: AbortSignal,
 ): StartMode {
   const connections = new FetchConnections(settings.clock);

@@ -37,6 +37,8 @@ export class Entrance {
   readonly #context: GroupContext;
   readonly #startMs: number;
   #retries = 0;
+  /** The result of `objectToNewStore`, or undefined until it was called. */
+  #objection: Error | null | undefined;
 
   constructor(context: GroupContext) {
     this.#context = context;
@@ -67,6 +69,7 @@ export class Entrance {
     while (true) {
       const survey = await this.#survey();
       const step = entryStep(own.profile(), survey, { pinnedId, seenId: contacts.seenId });
+      if (step.kind === "propose" && !await this.#mayPropose()) continue;
       const clusterId = planOf(step);
       if (clusterId !== own.profile().clusterId) this.#retries = 0;
       own.setWaiting("empty", { ...identity, clusterId });
@@ -89,6 +92,21 @@ export class Entrance {
         await this.#wait(problem, false, FORMING);
       }
     }
+  }
+
+  /**
+   * Whether this member may propose a new cluster, which cannot form without it. If not, the next
+   * survey decides: the peers may just have formed the cluster that an earlier process of this
+   * member had agreed to, and taken its first backup.
+   *
+   * @throws the objection, if that survey finds the peers still empty
+   */
+  async #mayPropose(): Promise<boolean> {
+    if (this.#objection) throw this.#objection;
+    if (this.#objection === undefined) {
+      this.#objection = await this.#context.objectToNewStore?.() ?? null;
+    }
+    return this.#objection === null;
   }
 
   /** Waits until a restored or created one-member cluster may start. */

@@ -35,6 +35,8 @@ export interface GroupSettings {
   readonly wording: Wording;
   readonly report: Report;
   readonly onEvent: (event: MemberEvent) => void;
+  /** Returns the reason why the peers must not form a new, empty cluster, if there is one. */
+  readonly objectToNewStore?: () => Promise<Error | null> | undefined;
   /** The environment variable that sends a request for this URL through a proxy, or null. */
   readonly proxyVariable?: (url: string) => string | null;
   /** Sends an HTTP POST request. */

@@ -18,6 +18,7 @@ const TABLES_BYTES_MAX = 64 * 1_048_576;
  * Streams a backup into empty storage.
  *
  * @param byteLength The backup's length, or 0 if it is unknown.
+ * @param takenMs When it was taken (ms since 1970), if that is known.
  * @throws {KvorumError} with code `RESOURCE_EXHAUSTED` if no store with this quota can have written
  * it
  */
@@ -26,11 +27,13 @@ export async function restoreIntoStorage(
   options: ObjectOptions,
   backup: BackupSource,
   byteLength: number,
+  takenMs?: number,
 ): Promise<void> {
   const { quotaBytes } = storeOptionsOf(options, undefined);
   checkSize(byteLength, quotaBytes);
   const chunks = withinQuota(chunksOf(backup), quotaBytes);
-  await whileRestoring(storage, options, (database) => restoreStore(chunks, { database }));
+  const dated = takenMs === undefined ? chunks : Object.assign(chunks, { time: new Date(takenMs) });
+  await whileRestoring(storage, options, (database) => restoreStore(dated, { database }));
 }
 
 /**

@@ -1,5 +1,6 @@
 /** The argument of `kvorum snapshot restore` and `status`: a file, or a destination of backups. */
 import { stat } from "node:fs/promises";
+import { basename } from "node:path";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { decodeTextFile } from "../../../platform/text_file.ts";
 import { readBounded, readBoundedStream } from "../../flags/bounded_file.ts";
@@ -7,7 +8,7 @@ import { type FlagSpec, partsOf, textFlag } from "../../flags/flags.ts";
 import { peek } from "../../../platform/peek.ts";
 import { STDIN_NAMES } from "../../runtime/stdio.ts";
 import type { Cipher, IdentityFile } from "../../../host/backups/age.ts";
-import type { BackupFile } from "../../../host/backups/backup_file.ts";
+import { type BackupFile, backupsAmong } from "../../../host/backups/backup_file.ts";
 import { chooseBackup, describeBackup } from "../../../host/backups/choose_backup.ts";
 import { isBucketUrl, openDestination } from "../../serve/backups/open_destination.ts";
 import { readEtcdSnapshot } from "../../serve/data/etcd_snapshot.ts";
@@ -20,6 +21,7 @@ import {
   unreadable,
   withProgress,
 } from "../../serve/data/snapshot_files.ts";
+import { ifMissing } from "../../serve/if_missing.ts";
 import type { Invocation } from "../command.ts";
 import { byteProgress } from "../io/progress.ts";
 import type { Terminal } from "../io/terminal.ts";
@@ -43,6 +45,8 @@ export const IDENTITY_FLAG: FlagSpec = {
 export interface SnapshotInput {
   /** The file and its time, if the argument was a destination. */
   readonly choice: { readonly file: string; readonly time: string } | null;
+  /** When it was taken (ms since 1970), if its name is that of a backup. */
+  readonly takenMs: number | undefined;
   /** Whether it is in Kvorum's format, and not compressed. */
   readonly isPlain: boolean;
   /** Reads it in bounded memory, without verifying it. */
@@ -51,26 +55,41 @@ export interface SnapshotInput {
   load(): Promise<ReadSnapshot>;
 }
 
-interface Source {
+/** A snapshot that the user has named, or that was chosen from a destination. */
+export interface Source {
   readonly location: string;
-  readonly content: FileContent;
   readonly chosen?: BackupFile;
+  open(): Promise<FileContent>;
 }
 
 /**
- * Opens the snapshot that a command's argument names, and prints which it chose of a destination.
+ * Finds the snapshot that a command's argument names. It only lists a destination.
+ *
+ * @param resources Closes the destination.
+ * @throws {CommandError}
+ */
+export function chooseSnapshot(
+  invocation: Invocation,
+  resources: AsyncDisposableStack,
+): Promise<Source> {
+  return sourceOf(invocation, resources).catch(failsAt(invocation.args[0]));
+}
+
+/**
+ * Opens a snapshot, and prints which it chose of a destination.
  *
  * @param resources Closes it.
+ * @param source By default, the result of {@linkcode chooseSnapshot}.
  * @throws {CommandError}
  */
 export async function openSnapshotInput(
   invocation: Invocation,
   resources: AsyncDisposableStack,
+  source?: Source,
 ): Promise<SnapshotInput> {
-  const [argument] = invocation.args;
   const decrypt = await readIdentities(invocation);
-  const { location, content, chosen } = await openSource(invocation, resources)
-    .catch(failsAt(argument));
+  const { location, chosen, open } = source ?? await chooseSnapshot(invocation, resources);
+  const content = await open().catch(failsAt(invocation.args[0]));
   if (chosen !== undefined && !invocation.isJson) {
     invocation.print(`Using ${location} (${describeBackup(chosen)})`);
   }
@@ -88,6 +107,7 @@ export async function openSnapshotInput(
     !isBucketUrl(location);
   return {
     choice: chosen ? { file: location, time: new Date(chosen.timeMs).toISOString() } : null,
+    takenMs: backupsAmong([basename(location)])[0]?.timeMs,
     isPlain: startsSnapshot(plain.start),
     async *stream() {
       try {
@@ -106,27 +126,26 @@ export async function openSnapshotInput(
   };
 }
 
-async function openSource(
+async function sourceOf(
   { args: [argument], terminal: { signal } }: Invocation,
   resources: AsyncDisposableStack,
 ): Promise<Source> {
+  const isDirectory = () => stat(argument).then((it) => it.isDirectory(), ifMissing(false));
   const isDestination = isBucketUrl(argument) ||
-    !STDIN_NAMES.includes(argument) && (await stat(argument)).isDirectory();
-  if (!isDestination) {
-    return { location: argument, content: await openFileContent(argument, signal) };
-  }
+    !STDIN_NAMES.includes(argument) && await isDirectory();
+  if (!isDestination) return { location: argument, open: () => openFileContent(argument, signal) };
   const [, folder = argument, name, query = ""] = OBJECT_URL.exec(argument) ?? [];
   const destination = resources.use(await openDestination(folder + query, signal));
   const locationOf = (name: string) => destination.locationOf(name);
   if (name !== undefined) {
-    return { location: locationOf(name), content: await destination.read(name) };
+    return { location: locationOf(name), open: () => destination.read(name) };
   }
   const chosen = chooseBackup(await destination.list(), Date.now(), locationOf);
   if (chosen === null) throw new CommandError(`There is no verified backup in ${argument}`);
   return {
     chosen,
     location: locationOf(chosen.name),
-    content: await destination.read(chosen.name),
+    open: () => destination.read(chosen.name),
   };
 }
 

@@ -1,8 +1,10 @@
 /** Connects backups to a server's log, metrics and data directory. */
 import type { Metrics } from "../../../api/metrics/metric.ts";
 import type { Backend } from "../../../backend/backend.ts";
+import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { BackupMonitor } from "../../../host/backups/backup_monitor.ts";
 import type { BackupHost, BackupPlan, HostBackups } from "../../../host/backups/plan.ts";
+import type { ServeOptions } from "../../flags/serve_flags.ts";
 import type { Logger } from "../monitoring/log.ts";
 import type { LocalData } from "./spool.ts";
 
@@ -31,6 +33,23 @@ export function serverBackups(
   });
   metrics.add(...(backups?.monitor ?? new BackupMonitor(backend, null)).metrics());
   return backups;
+}
+
+/**
+ * Returns the reason why a member must not form a new cluster beside its backups, if there is one.
+ * A member in memory is exempt, because it starts empty every time.
+ */
+export async function objectToNewMember(
+  { backup, storage, dataDir }: Pick<ServeOptions, "backup" | "storage" | "dataDir">,
+): Promise<Error | null> {
+  if (backup === null || storage === "memory") return null;
+  const objection = await backup.objectToNewStore().catch((error) => {
+    throw new CommandError(reasonOf(error), { cause: error });
+  });
+  return objection &&
+    new CommandError(
+      `${objection.message}. Empty ${dataDir}, which holds no keys, before a restore`,
+    );
 }
 
 /** A static import would slow down the start of every member without backups. */

@@ -15,6 +15,7 @@ import { MEMBERS_PATH } from "../../../host/membership/member_list.ts";
 import { PeerGroup } from "../../../host/membership/peers/peer_group.ts";
 import type { Wording } from "../../../host/membership/peers/settings.ts";
 import { withoutRepeats } from "../../../host/membership/problem_reports.ts";
+import { objectToNewMember } from "../backups/server_backups.ts";
 import type { AuditLog } from "../monitoring/audit_log.ts";
 import type { Logger } from "../monitoring/log.ts";
 import { peerConnector } from "./connect_peer.ts";
@@ -62,6 +63,7 @@ export function peerGroupOf(
     wording: WORDING,
     report: withoutRepeats(PLATFORM_CLOCK, log),
     onEvent,
+    objectToNewStore: () => objectToNewMember(options),
     async post(url, { body, headers, signal }) {
       // Safety: without a secret, only TLS authenticates the response.
       if (secret === null && !url.startsWith("https:")) {
