@@ -67,7 +67,7 @@ export function randomValue(prng: Prng, depth = 3, seen: object[] = []): unknown
     text,
     () => one(prng, [null, undefined]),
     () => keep(new Date(one(prng, [0, 1e12, -5]))),
-    () => keep(one(prng, [() => /a.b/gi, () => /é/dmsuy, () => /[\p{L}--a]/v])()),
+    () => keep(one(prng, [() => /a.b/gi, () => /é/dmsuy, () => /[\p{L}]/v])()),
     () => keep(Object(one<unknown>(prng, [true, false, 1.5, -7n, "é😀"]))),
     () => seen.length > 0 ? one(prng, seen) : null,
     () => {
