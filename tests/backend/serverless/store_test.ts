@@ -106,6 +106,7 @@ Deno.test("Store.fetch() enforces users and roles on every instance", async () =
   await assertRejects(() => anonymous.get("public/k"), KvorumError);
 
   await authDisable(a.client);
+  await until(() => anonymous.status.state !== "connected");
   await assertRejects(() => anonymous.put("k", "1"), KvorumError);
   assertEquals(await a.client.get("k"), null);
 });

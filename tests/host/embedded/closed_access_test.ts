@@ -79,6 +79,7 @@ for (const [name, start] of Object.entries(SERVERS)) {
 
     await authDisable(own);
     await until(async () => await statusOf(server, "/v3/kv/range") === 403);
+    await until(() => stranger.status.state !== "connected");
     await assertRejects(() => stranger.get("k", { deadlineMs: 300 }), KvorumError);
     assertEquals((await own.get("k"))?.text(), "v");
   });
