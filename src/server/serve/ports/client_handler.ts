@@ -1,7 +1,7 @@
 import { createSha256 } from "../../../platform/hashes.ts";
 import { Audit } from "../../../api/audit.ts";
 import { BodyIntake } from "../../../api/gateway/body_intake.ts";
-import { createGrpcHandlers, type GrpcLookup } from "../../../api/grpc/handlers.ts";
+import { createGrpcHandlers } from "../../../api/grpc/handlers.ts";
 import { withoutAnonymousAccess } from "../../../api/auth/closed_access.ts";
 import { Probes } from "../../../api/probes.ts";
 import { dataRoutes, socketRoutes, type Upgrade } from "../../../api/http_protocols.ts";
@@ -17,7 +17,6 @@ import type { HttpServiceSet } from "../../../api/served_api.ts";
 import { createServices, type ServiceOptions } from "../../../api/services/services.ts";
 import { type FetchHandler, type Route, ServingStack } from "../../../api/serving_stack.ts";
 import type { Tokens } from "../../../api/auth/tokens.ts";
-import type { ChannelServer } from "../../../api/websocket/channel_server.ts";
 import { frameBytesMaxFor } from "../../../api/websocket/limits.ts";
 import { ByteBudget } from "../../../base/byte_budget.ts";
 import { REQUEST_BYTES_LIMIT, REQUEST_OVERHEAD_BYTES } from "../../../base/limits.ts";
@@ -31,36 +30,13 @@ import { slowCallLog } from "../monitoring/log_events.ts";
 import { DEBUG_VARS_PATH, debugVars } from "../monitoring/metrics.ts";
 import { admitInvited } from "../secure/admit_invited.ts";
 import { SecureFolder } from "../secure/secure_folder.ts";
-import type { Traffic } from "../../../net/sockets/counted_socket.ts";
 import { isWebSocketUpgrade } from "../../../net/websocket/handshake.ts";
 import { acceptWebSocket } from "../../../net/websocket/upgrade.ts";
 import { memberOrigins } from "../../../api/cors/member_origins.ts";
 import { accessChecks, behindGate, type ListenerGate } from "./closed_listeners.ts";
 import { withDashboard } from "./dashboard.ts";
+import { type AllHandlers, mapHandlers } from "./listener_handlers.ts";
 import { respondNotReady } from "./starting.ts";
-
-/** The handlers behind a listener. */
-export interface ListenerHandlers {
-  readonly grpc: GrpcLookup;
-  /** A faster path than `fetch` for some HTTP/2 requests. */
-  readonly bytes: BytesLookup;
-  readonly fetch: FetchHandler;
-  /** Also served on the metrics port. */
-  readonly probes: Route;
-}
-
-/** The handlers behind a process's client ports. */
-export interface AllHandlers {
-  /** Serves clients whether or not authentication is enabled. */
-  readonly open: ListenerHandlers;
-  /** Replaces `open` on exposed listeners. Null without a gate. */
-  readonly gated: ListenerHandlers | null;
-  readonly sockets: readonly ChannelServer[];
-  /** The allowed origins and hosts. */
-  readonly pages: OriginRules;
-  /** The client ports add the bytes of all protocols to this. */
-  readonly traffic: Traffic;
-}
 
 /** What differs between the servers that use {@linkcode portHandlers}. */
 interface PortOptions {
@@ -118,15 +94,6 @@ export function portHandlers(
   );
   const sockets = [open.sockets, exposed.sockets];
   return { open, gated: behindGate(gate, exposed), sockets, pages, traffic };
-}
-
-/** Changes the handlers of all listeners in the same way. */
-export function mapHandlers(
-  handlers: AllHandlers,
-  change: (listener: ListenerHandlers) => ListenerHandlers,
-): AllHandlers {
-  const { open, gated } = handlers;
-  return { ...handlers, open: change(open), gated: gated && change(gated) };
 }
 
 /** Serves a member. Streams end when `signal` aborts. */

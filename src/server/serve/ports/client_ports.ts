@@ -10,7 +10,7 @@ import { pathOf } from "../../../api/request_url.ts";
 import { guardCalls, guardPages } from "../../../api/cors/origin_guard.ts";
 import { OriginPolicy } from "../../../api/cors/origin_policy.ts";
 import type { Http2Event } from "../../../net/http2/error_code.ts";
-import { type AllHandlers, type ListenerHandlers, mapHandlers } from "./client_handler.ts";
+import { type AllHandlers, type ListenerHandlers, mapHandlers } from "./listener_handlers.ts";
 import { type BoundUrl, HttpPort, type PortHandlers, respondWhileStarting } from "./http_port.ts";
 import type { ConnectionLimit } from "../../../net/sockets/connection_limit.ts";
 import { forHosts, rejectPage, withoutOrigin } from "./client_access.ts";

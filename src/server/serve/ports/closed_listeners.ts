@@ -15,7 +15,7 @@ import type { FetchHandler } from "../../../api/serving_stack.ts";
 import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
 import * as ChannelCode from "../../../proto/multiplex/channel_code.ts";
 import type { Logger } from "../monitoring/log.ts";
-import type { ListenerHandlers } from "./client_handler.ts";
+import type { ListenerHandlers } from "./listener_handlers.ts";
 import { closeSocket, isClientSocket } from "./starting.ts";
 
 /** Each refusal fits the 123 bytes of a WebSocket's close reason. */
