@@ -63,7 +63,9 @@ quota-backend-bytes: 0
 
 # ---- Authentication ----
 
-# Creates the user root, and enables authentication before the member serves clients.
+# Creates the user root, and enables authentication before the member serves clients. Without
+# authentication, a client URL beyond loopback refuses clients, unless you set
+# `allow-unauthenticated: true`.
 # auth-root-password-file: /etc/kvorum/root-password
 
 # ---- TLS ----

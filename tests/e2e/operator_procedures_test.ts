@@ -49,6 +49,20 @@ openssl x509 -req -in server.csr -CA ca.crt -CAkey ca.key -CAcreateserial -extfi
 
 const CLIENT_TLS = { KVORUM_CACERT: "ca.crt", KVORUM_CERT: "server.crt", KVORUM_KEY: "server.key" };
 
+/** Gives each machine the manual's file `root-password`, and makes its commands log in as root. */
+function giveRootPassword(all: readonly Machine[]): void {
+  for (const { dir, env } of all) {
+    fs.writeFileSync(`${dir}/root-password`, "a long password\n");
+    Object.assign(env, { KVORUM_USER: "root", KVORUM_PASSWORD: "a long password" });
+  }
+}
+
+/** Writes through the first member, and reads through the last. */
+async function assertReplicates(all: readonly Machine[]): Promise<void> {
+  await all[0].run("kvorum put a 1");
+  assertEquals(await all.at(-1).run("kvorum get a"), "a\n1\n");
+}
+
 Deno.test("etcd.md: three etcd members become one Kvorum cluster", {
   ignore: lacks("etcd", "etcdctl"),
 }, async () => {
@@ -123,11 +137,11 @@ Deno.test("etcd.md: discovery", { ignore: lacks("etcdctl") }, async () => {
 Deno.test("cluster.md: cluster bootstrap", async () => {
   await using all = machines(3);
   const block = shellBlock("operate/cluster.md", "Cluster bootstrap");
+  giveRootPassword(all);
   for (const { dir } of all) fs.writeFileSync(`${dir}/peer-secret`, "0123456789abcdef".repeat(4));
   for (const [i, machine] of all.entries()) await machine.run(forMachine(block, i, "abc"[i]));
   await Promise.all(all.map(({ server }) => server.line("ready to serve")));
-  await all[0].put("a");
-  assertEquals(await all[2].keys(), ["a"]);
+  await assertReplicates(all);
 });
 
 Deno.test("security.md: your own certificates", { ignore: lacks("openssl") }, async () => {
@@ -135,6 +149,7 @@ Deno.test("security.md: your own certificates", { ignore: lacks("openssl") }, as
   const [n1] = all;
   await issueCertificates(n1);
   const block = shellBlock("operate/security.md", "Using your own certificates");
+  giveRootPassword(all);
   for (const [i, machine] of all.entries()) {
     await machine.run(
       `cp ${n1.dir}/server.crt n1.pem; cp ${n1.dir}/server.key n1-key.pem; ` +
@@ -280,17 +295,22 @@ Deno.test("the installed command opens a store's file without an instance", asyn
 Deno.test("read_replicas.md: serve others", async () => {
   await using all = machines(2);
   const [member, replica] = all;
-  await runOn([member], RESTART);
-  await member.put("a");
+  giveRootPassword(all);
+  await runOn([member], `${RESTART} --auth-root-password-file root-password`);
+  await member.run(`kvorum user add replica:'a long password'
+kvorum role add reader
+kvorum role grant-permission reader read '' --from-key
+kvorum user grant-role replica reader`);
   const block = shellBlock("hosts/read_replicas.md", "Serving others");
   await replica.run(block.replace(/https:\S+/, member.url));
-  assertEquals(await replica.run("kvorum get a --print-value-only"), "<a>\n");
+  await assertReplicates(all);
 });
 
 Deno.test("reverse_proxy.md: one port for clients and peers", async () => {
   await using all = machines(3);
   const block = shellBlock("operate/reverse_proxy.md", "One port for clients and peers")
     .replace(/^export .*\n/, "").replace("/data", "data").replaceAll(":8080", ":2379");
+  giveRootPassword(all);
   await Promise.all(all.map((machine, i) => {
     machine.env.ETCD_PEER_SECRET = "s".repeat(32);
     const command = block.replace("--name a", `--name ${"abc"[i]}`)
@@ -298,6 +318,5 @@ Deno.test("reverse_proxy.md: one port for clients and peers", async () => {
       .replace(/https:\/\/([abc])\.example/g, (_, name) => all["abc".indexOf(name)].url);
     return runOn([machine], command);
   }));
-  await all[0].put("a");
-  assertEquals(await all[2].keys(), ["a"]);
+  await assertReplicates(all);
 });
