@@ -166,5 +166,6 @@ Deno.test("localClient() inside a critical section", { ignore }, async (t) => {
     assert((await run("keys", "Shop/pages", "order/")).length === 0);
   });
 
-  assertEquals(failures(), []);
+  // The unpaged store's pin causes a warning.
+  assertEquals(failures().filter((line) => !line.includes("The option featureLevel is 3")), []);
 });
