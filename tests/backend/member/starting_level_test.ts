@@ -1,9 +1,14 @@
 import { assertEquals } from "@std/assert";
 import { PeerCalls } from "../../../src/backend/member/peer_calls.ts";
 import { LEVEL, LEVEL_BEFORE, LEVEL_FIRST } from "../../../src/base/level.ts";
+import { snapshot } from "../../../src/client/mod.ts";
+import { restoreMember } from "../../../src/host/embedded/recovery.ts";
 import { create, encodeToBytes } from "../../../src/proto/codec.ts";
 import { CommandKind } from "../../../src/proto/command.ts";
 import { PutRequest } from "../../../src/proto/kv.ts";
+import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
+import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
+import { withClient } from "../../client/recipes/fixture.ts";
 import { VirtualCluster } from "./virtual_cluster.ts";
 
 const NEWEST = { raisesLevel: true };
@@ -102,4 +107,23 @@ Deno.test("a member is ready without delay while its cluster waits for the raise
     return cluster.clock.nowMs() - startedMs;
   };
   assertEquals(await readyMs(NEWEST), await readyMs({}));
+});
+
+Deno.test("a member that is restored at a low level rises as soon as it is ready", async () => {
+  const disk = new MemoryDisk();
+  await withClient(async ({ client }) => {
+    await client.put("key", "value");
+    await restoreMember(snapshot(client), { storage: memoryLogStore(disk) });
+  });
+  await using cluster = VirtualCluster.stopped(1);
+  // On a real disk, the member is ready before it has applied an entry of its own term.
+  const storage = memoryLogStore(disk);
+  const append = storage.append.bind(storage);
+  storage.append = (batch) =>
+    new Promise((resolve) => cluster.clock.after(10, () => resolve(append(batch))));
+  const { member } = await cluster.open(1n, disk, { ...NEWEST, storage });
+  assertEquals(member.machine.level, LEVEL_FIRST);
+  await cluster.wait(member.ready);
+  await cluster.run(200);
+  assertEquals(member.machine.level, LEVEL_BEFORE);
 });

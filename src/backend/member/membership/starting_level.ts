@@ -21,7 +21,7 @@ const EMPTY_REVISION = 1;
  * after one election timeout at most, and at once for an existing cluster.
  */
 export function reachStartingLevel(
-  member: Pick<Backend, "reachLevel">,
+  member: Pick<Backend, "linearize" | "reachLevel">,
   { options, machine, raft, timing, hasBootstrapped }: OpenedParts,
   loop: Loop,
 ): Promise<void> {
@@ -42,7 +42,11 @@ export function reachStartingLevel(
     return true;
   };
   const reachAutomatic = async (): Promise<boolean> => {
-    if (raft.isLeader) await levels.raiseAutomatically();
+    if (raft.isLeader && machine.level < levels.automaticLevel) {
+      // A new leader can propose only once it has applied an entry of its own term.
+      await member.linearize();
+      await levels.raiseAutomatically();
+    }
     return machine.level >= levels.automaticLevel;
   };
 
