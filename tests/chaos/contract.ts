@@ -25,6 +25,8 @@ type Load = typeof import("./load.ts");
 const WAIT_MS_MAX = 60_000;
 /** Only a hang makes a step last this long. */
 const STEP_MS_MAX = 240_000;
+/** The faults that may lose acknowledged writes, and so follow the workloads. */
+const LOSSES: readonly FaultName[] = ["twoDisksLost", "promotedStandby"];
 const COMPACTION_INTERVAL_MS = 1_500;
 /** How long a release that is cut off waits for the store. */
 const RELEASE_MS = 3_000;
@@ -141,7 +143,7 @@ class ContractRun {
       for (let round = 0; round < this.#options.rounds; round++) {
         for (const name of faults) {
           if (name === "previousRelease") continue;
-          if (!lastFaults.includes(name) && name !== "twoDisksLost") await this.#survive(name);
+          if (!lastFaults.includes(name) && !LOSSES.includes(name)) await this.#survive(name);
         }
       }
       this.#step("final checks");
@@ -161,6 +163,7 @@ class ContractRun {
       await this.#checkRevocation();
       if (faults.includes("twoDisksLost")) await this.#checkLostMajority();
       await this.#checkTenants();
+      if (faults.includes("promotedStandby")) await this.#inject("promotedStandby");
       for (const name of lastFaults) {
         if (findings.violations.length === 0) await this.#checkErasure(name);
       }
@@ -404,6 +407,11 @@ class ContractRun {
     const { kvs } = await client.range({ prefix: "after/" }, { deadlineMs: WAIT_MS_MAX });
     const lost = acknowledged.filter((key) => !kvs.some(({ name }) => name === key));
     if (lost.length > 0) findings.report(`acknowledged after the erasure, and lost: ${lost}`);
+  }
+
+  async #inject(name: FaultName): Promise<void> {
+    this.#step(name);
+    await (this.#host.faults[name] as Fault)(this.#running, this.#stage);
   }
 
   async #untilCounted(counters: readonly string[], more: number): Promise<void> {

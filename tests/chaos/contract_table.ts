@@ -6,12 +6,14 @@ import {
   type Host,
   MEMBERSHIP_FAULTS,
   PAGE_FAULTS,
+  REPLICATION_FAULTS,
 } from "./host.ts";
 import type { Workload } from "./workload_list.ts";
 
 const FAULT_GROUPS = [
   ["Common", COMMON_FAULTS],
   ["Membership", MEMBERSHIP_FAULTS],
+  ["Replication", REPLICATION_FAULTS],
   ["Browser", PAGE_FAULTS],
 ] as const;
 
@@ -32,7 +34,7 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
     "A workload is a test program. It is named after one of the features that it uses.",
     table(["Guarantee", "Test workload that checks it"], workloadRows),
     "## By host",
-    "The suite injects three groups of faults:",
+    "The suite injects four groups of faults:",
     table(["Group", "Faults"], faultRows),
     "Each host keeps every guarantee under the faults of its groups, apart from " +
     "[the tests that are not run](#tests-that-are-not-run).",

@@ -43,6 +43,15 @@ export const MEMBERSHIP_FAULTS = {
   twoDisksLost: "Two of three disks lost",
 } as const;
 
+/** The faults that only a replicated database has. */
+export const REPLICATION_FAULTS = {
+  /**
+   * Promotes a standby that lacks the last writes, among them a lock whose holder still runs. No
+   * session may get that lock. It runs once, after the workloads, because writes are lost.
+   */
+  promotedStandby: "Promoted standby that lacks writes",
+} as const;
+
 /** The faults that every host must define or omit. */
 export const COMMON_FAULTS = {
   /**
@@ -88,7 +97,12 @@ export const COMMON_FAULTS = {
 } as const;
 
 /** All faults, in the order of a run. */
-export const FAULTS = { ...COMMON_FAULTS, ...MEMBERSHIP_FAULTS, ...PAGE_FAULTS } as const;
+export const FAULTS = {
+  ...COMMON_FAULTS,
+  ...MEMBERSHIP_FAULTS,
+  ...REPLICATION_FAULTS,
+  ...PAGE_FAULTS,
+} as const;
 
 /** The name of a fault. */
 export type FaultName = keyof typeof FAULTS;

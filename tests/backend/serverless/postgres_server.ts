@@ -1,6 +1,6 @@
 /** PostgreSQL and PgBouncer, in a temporary directory and on free ports. */
 import { assert } from "@std/assert";
-import { rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { run } from "../../../tools/release/npm_package.ts";
 import { builtOnce } from "../../support/built_once.ts";
@@ -85,6 +85,21 @@ export class PostgresServer implements AsyncDisposable {
     await this.start("fsync=off");
     await primary.configure("synchronous_standby_names", "*");
     await primary.untilReplicated();
+  }
+
+  /**
+   * Makes a standby that gets no further writes. Returns a function that crashes this server, and
+   * promotes the standby at its address.
+   */
+  async detachStandby(): Promise<() => Promise<void>> {
+    await this.#run("pg_basebackup", "-d", this.url, "-D", "standby", "-N", "-c", "fast");
+    return async () => {
+      await this.crash();
+      rmSync(`${this.directory}/data`, { recursive: true });
+      renameSync(`${this.directory}/standby`, `${this.directory}/data`);
+      await this.startAsStandby();
+      await this.promote();
+    };
   }
 
   /** Waits until the synchronous standby has all commits so far. */

@@ -5,6 +5,7 @@ import { sleep } from "../../support/sleep.ts";
 import type { Host, StartOptions } from "../host.ts";
 import { Disk } from "./disk.ts";
 import { lostReplies, silence } from "./links.ts";
+import { promotedStandby } from "./promoted_standby.ts";
 import {
   anyOf,
   fillDisk,
@@ -105,6 +106,7 @@ const POSTGRES: Host<Servers & { postgres: PostgresServer }> = {
       await postgres.sql("DROP FUNCTION refuse");
     },
     storageErased: async ({ postgres }) => void await forEachTable(postgres, "TRUNCATE %I"),
+    promotedStandby,
   },
 };
 
