@@ -74,11 +74,13 @@ const ACTIONS = {
     const saved = [];
     for (let trigger = 0; trigger < 2; trigger++) {
       const store = await openStore({ database: database(), backup });
+      await store.client.put("expired", "", { ttlSeconds: 3_600 });
       saved.push(await store.backUpIfDue() !== null);
       await store.close();
     }
     const stub = env.KVORUM.getByName("copy");
-    await restoreObject(stub, await backup.read());
+    // The count shows that the key has expired in this backup's two hours.
+    await restoreObject(stub, { ...await backup.read(), time: new Date(Date.now() - 7_200_000) });
     const { count } = await connectObject(stub).range({ prefix: "" }, { countOnly: true });
     return { saved, count };
   },
