@@ -17,7 +17,9 @@ import { savedBackups } from "./saved_backups.ts";
 /** Keys of 512 KiB that fill most of what a server may hold in that much memory. */
 const [KEY_COUNT, LIMIT_BYTES] = [96, 384 * 2 ** 20];
 const PAGE = "operate/backup.md";
-const SERVE = `${shellBlock(PAGE, "Automatic backups").trim()} --backup-interval 1s`;
+/** These members listen on loopback, so their clients need no password. */
+const SERVE = `${shellBlock(PAGE, "Automatic backups").trim()} --backup-interval 1s`
+  .replace("--auth-root-password-file root-password", "");
 
 Deno.test("three members back up to a bucket through an outage and a failover, and are restored", {
   ignore: lacks("weed", "age"),
