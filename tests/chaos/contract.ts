@@ -7,7 +7,7 @@ import { pathToFileURL } from "node:url";
 import { SeededPrng } from "../../src/base/prng.ts";
 import type { ChangeListing, HashKv, KvorumClient } from "../../src/client/mod.ts";
 import { PLATFORM_CLOCK as clock } from "../../src/platform/clock.ts";
-import { KEYS } from "../../src/proto/keys.ts";
+import { LEVEL_BEFORE } from "../../src/base/level.ts";
 import { bundleProgram } from "../support/bundle_program.ts";
 import { canMount } from "../support/own_mounts.ts";
 import { sleep } from "../support/sleep.ts";
@@ -15,7 +15,7 @@ import { IS_PACKED } from "../support/size.ts";
 import { hasHistory } from "../upgrade/releases.ts";
 import { Findings } from "./environment.ts";
 import { ERASURES, type Fault, type FaultName, FAULTS, type Host, type Route } from "./host.ts";
-import { LEVEL_VARIABLE, type RunningHost, type Stage } from "./host.ts";
+import type { RunningHost, Stage } from "./host.ts";
 import { JOURNALED } from "./journaled_range.ts";
 import { checkTenants } from "./tenants.ts";
 
@@ -40,11 +40,6 @@ export interface ContractOptions {
   readonly faults?: readonly string[];
   /** The workloads to run besides `keys`, if not all. `tenants` follows the others. */
   readonly workloads?: readonly string[];
-  /**
-   * Runs every fault at this feature level. By default, a store that the previous release creates
-   * is upgraded, and then raised to level 7 under its workloads.
-   */
-  readonly level?: 5 | 6 | 7;
   /** Receives a line for each step. */
   readonly log: (line: string) => void;
 }
@@ -53,7 +48,6 @@ export interface ContractOptions {
 export async function runContract(host: Host, options: ContractOptions): Promise<Findings> {
   const load = await (IS_PACKED ? importPackedLoad() : import("./load.ts"));
   const faults = faultsOf(host, options);
-  if (options.level !== undefined) Deno.env.set(LEVEL_VARIABLE, String(options.level));
   await using running = await host.start({
     withPreviousRelease: faults.includes("previousRelease"),
   });
@@ -98,7 +92,7 @@ class ContractRun {
   readonly #running: RunningHost;
   readonly #load: Load;
   readonly #options: ContractOptions;
-  /** Counters that must grow after every fault, once the feature level is raised. */
+  /** Counters that must grow after every fault. */
   readonly #laterProgress: string[] = [];
   readonly #stage: Stage;
   readonly #workloads: Load["WORKLOADS"];
@@ -136,9 +130,8 @@ class ContractRun {
     const scenario = async () => {
       this.#startMs = clock.nowMs();
       await this.#stage.untilWrites();
-      await this.#startCounters();
+      await this.#awaitCounters();
       if (faults.includes("previousRelease")) await this.#survive("previousRelease");
-      if (this.#options.level === undefined) await this.#raiseLevel();
       await this.#awaitJournal();
       for (let round = 0; round < this.#options.rounds; round++) {
         for (const name of faults) {
@@ -148,7 +141,7 @@ class ContractRun {
       }
       this.#step("final checks");
       const { level } = await this.#stage.kvorum.status(truth);
-      if (level !== (this.#options.level ?? 7)) findings.report(`the run ended at level ${level}`);
+      if (level < LEVEL_BEFORE) findings.report(`the run ended at level ${level}`);
     };
     this.#step("starting the workloads");
     try {
@@ -172,39 +165,15 @@ class ContractRun {
     }
   }
 
-  /** Raises a store that the previous release has created to level 7. */
-  async #raiseLevel(): Promise<void> {
-    const { truth, kvorum } = this.#stage;
-    if ((await kvorum.status(truth)).level === 7) return;
-    this.#step("raising the feature level to 7");
-    await until(
-      "feature level 7",
-      () =>
-        truth.call(KEYS.RaiseLevel, () => ({ level: 7 }), () => true).catch((error) => {
-          if (!(error instanceof kvorum.KvorumError)) throw error;
-          return false;
-        }),
-    );
-  }
-
-  /** Raises the feature level to at least 5. The counters workload waits for it. */
-  async #startCounters(): Promise<void> {
-    const { truth, kvorum } = this.#stage;
-    this.#step("raising the feature level");
-    await until("feature level 5", () =>
-      truth.increment("level").then(() => true, (error) => {
-        if (!(error instanceof kvorum.KvorumError)) throw error;
-        return false;
-      }));
+  async #awaitCounters(): Promise<void> {
     if (!this.#workloads.some(({ name }) => name === "keys")) return;
+    this.#step("starting the counters");
     this.#laterProgress.push("increments");
     await this.#untilCounted(this.#laterProgress, 1);
   }
 
-  /** The journal's workload starts once the store has level 7. */
   async #awaitJournal(): Promise<void> {
-    const { level = 7 } = this.#options;
-    if (level < 7 || !this.#workloads.some(({ name }) => name === "journal")) return;
+    if (!this.#workloads.some(({ name }) => name === "journal")) return;
     this.#step("turning on the journal");
     this.#laterProgress.push("journaled writes", "reverts");
     await this.#untilCounted(this.#laterProgress, 1);

@@ -44,7 +44,7 @@ export class Journaled {
     if (this.#states.size > 0) await this.#checkListing(truth, findings);
   }
 
-  /** It waits for the suite to raise the level, since a journal would rule out the rollback. */
+  /** A new cluster reaches the journal's level once all its members have started. */
   async #turnOn() {
     if ((await status(this.#truth)).level < JOURNAL_LEVEL) return false;
     await keepChanges(this.#truth, PREFIX, { bytes: BUDGET_BYTES });

@@ -1,8 +1,7 @@
 /**
  * Runs the contract suite on one host: `deno task contract --host sqlite`. Without a host, it lists
  * them. `--faults A,B` and `--workloads A,B` select some, `--rounds N` repeats each fault, and
- * `--seed N` repeats the random choices of a run. `--level`, from 5 to 7, runs every fault at
- * that feature level; by default the level rises from 6 to 7 during the run.
+ * `--seed N` repeats the random choices of a run.
  *
  * It tests the source. With `KVORUM_RUN=full` it tests the packed package, as CI does.
  */
@@ -30,7 +29,6 @@ const options = {
   rounds: Number(flag("rounds", "1")),
   faults: namesOf("faults", Object.keys(FAULTS)),
   workloads: namesOf("workloads", [...WORKLOADS.map(({ name }) => name), "tenants"]),
-  level: flag("level", "") === "" ? undefined : Number(namesOf("level", ["5", "6", "7"])[0]),
   log: say,
 };
 

@@ -10,7 +10,7 @@ import { node } from "../../runtimes/runtimes.ts";
 import { installedPackage } from "../../support/bundle_program.ts";
 import type { Program } from "../../support/local_cluster.ts";
 import { cachedRelease, PREVIOUS, RELEASES, ROOT } from "../../upgrade/releases.ts";
-import { type Host, LEVEL_VARIABLE } from "../host.ts";
+import type { Host } from "../host.ts";
 import { remove } from "./membership.ts";
 import { Cluster, CLUSTER_FAULTS } from "./raft.ts";
 import { type Server, started } from "./servers.ts";
@@ -86,11 +86,7 @@ function embeddedHost(
     async start({ withPreviousRelease }) {
       current = await program();
       const options = { withPreviousRelease: false };
-      // A cluster of this release would start at a level that allows no rollback.
-      const isPinned = withPreviousRelease && !Deno.env.has(LEVEL_VARIABLE);
-      if (isPinned) Deno.env.set(LEVEL_VARIABLE, "6");
       const cluster = await Cluster.start(3, ["--storage", storage], options, commandOf);
-      if (isPinned) Deno.env.delete(LEVEL_VARIABLE);
       if (!withPreviousRelease) return cluster;
       cluster.stores[0].isPrevious = true;
       return await started(cluster, async () => {

@@ -29,7 +29,6 @@ const member = await kvorum.InProcessMember.open({
   peerUrls: [flag("listen-peer-urls")],
   peerSecret: "the secret of the contract suite",
   allowUnauthenticated: true,
-  featureLevel: Number(process.env.ETCD_FEATURE_LEVEL) || undefined,
   timing: { snapshotEntries: Number(flag("snapshot-count")) },
   onError: ({ message }) => log(message),
 });
