@@ -20,8 +20,8 @@ export async function promotedStandby(
   servers.takeProblems();
   await until("the loss of the lock", async () => await kvorum.leaderOf(truth, "lost") === null);
   const successors = {
-    "a session that was open": await kvorum.Lock.tryAcquire(earlier, "lost") !== null,
     "a new session": (await kvorum.tryLock(truth, "lost", { ttlSeconds }, () => {})).isAcquired,
+    "a session that was open": await kvorum.Lock.tryAcquire(earlier, "lost") !== null,
   };
   for (const [name, isAcquired] of Object.entries(successors)) {
     if (isAcquired) findings.report(`a failover has given ${name} a lock whose holder still runs`);

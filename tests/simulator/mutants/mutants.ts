@@ -12,6 +12,7 @@ import { NUMBERING_MUTANTS } from "./numbering_mutants.ts";
 import { LOCK_QUEUE_MUTANTS } from "./lock_queue_mutants.ts";
 import { LOCK_MUTANTS } from "./lock_mutants.ts";
 import { LOG_HISTORY_MUTANTS } from "./log_history_mutants.ts";
+import { LOST_PAST_MUTANTS } from "./lost_past_mutants.ts";
 import { MACHINE_MUTANTS } from "./machine_mutants.ts";
 import { MEMBER_MUTANTS } from "./member_mutants.ts";
 import { NET_MUTANTS } from "./net_mutants.ts";
@@ -40,6 +41,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FAULTY_MEMBER_MUTANTS,
   ...STORAGE_MUTANTS,
   ...BACKUP_MUTANTS,
+  ...LOST_PAST_MUTANTS,
   ...RESTORE_MUTANTS,
   ...MEMBER_MUTANTS,
   ...EMBEDDED_MUTANTS,
