@@ -3,8 +3,8 @@
 import type { DatabaseSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
 import {
-  type JournalContents,
-  JournalLogStore,
+  type FrameLogContents,
+  FrameLogStore,
   type LogStore,
   type Medium,
   readFrames,
@@ -47,7 +47,7 @@ class SqliteMedium implements Medium {
     return this.#db.prepare("SELECT name FROM objects").all().map(({ name }) => String(name));
   }
 
-  async readJournal(): Promise<JournalContents> {
+  async readLog(): Promise<FrameLogContents> {
     const rows = this.#db.prepare("SELECT bytes FROM frames ORDER BY sequence").all();
     const contents = await readFrames(rows.map(({ bytes }) => bytes), this);
     this.#lastIntact = contents.frames.at(-1)?.sequence ?? 0;
@@ -94,5 +94,5 @@ class SqliteMedium implements Medium {
 
 /** Stores one member's log in `db`, which no other program may use. */
 export function sqliteLogStore(db: DatabaseSync): LogStore {
-  return new JournalLogStore(new SqliteMedium(db));
+  return new FrameLogStore(new SqliteMedium(db));
 }

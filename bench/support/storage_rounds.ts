@@ -2,8 +2,8 @@
 import { ByteWriter } from "../../src/base/byte_writer.ts";
 import { crc32 } from "../../src/base/crc32.ts";
 import { type Entry, EntryKind } from "../../src/core/raft/entry.ts";
-import { writeBatchRecord } from "../../src/storage/journal/batch_record.ts";
-import { beginFrame, endFrame } from "../../src/storage/journal/frame.ts";
+import { writeBatchRecord } from "../../src/storage/frame_log/batch_record.ts";
+import { beginFrame, endFrame } from "../../src/storage/frame_log/frame.ts";
 import type { LogStore } from "../../src/storage/log_store.ts";
 import { median } from "./median.ts";
 

@@ -263,7 +263,7 @@ export const HOST_ROWS: Table = {
     "It tests a cluster, and holds no user's data.",
   ),
   ...each(
-    "portChannel nodeHandlers bunHandlers JournalLogStore readFrames",
+    "portChannel nodeHandlers bunHandlers FrameLogStore readFrames",
     "It adapts one object, and leaves access and data to its host.",
   ),
   ...each(

@@ -12,7 +12,7 @@ import { openDenoKvLogStore } from "../../src/storage/deno_kv/deno_kv_log_store.
 import { openLocalDatabase } from "../../src/storage/deno_kv/local_database.ts";
 import { StorageCorruptedError } from "../../src/storage/errors.ts";
 import { directoryMedium, fileLogStore } from "../../src/storage/file/file_log_store.ts";
-import { readStoredLog, salvageLog } from "../../src/storage/journal/stored_log.ts";
+import { readStoredLog, salvageLog } from "../../src/storage/frame_log/stored_log.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 
 const ENTRY_BYTES = 600;

@@ -11,8 +11,8 @@ import { openDenoKvLogStore } from "../../src/storage/deno_kv/deno_kv_log_store.
 import { openLocalDatabase } from "../../src/storage/deno_kv/local_database.ts";
 import { StorageCorruptedError } from "../../src/storage/errors.ts";
 import { fileLogStore } from "../../src/storage/file/file_log_store.ts";
-import { cutLog } from "../../src/storage/journal/cut_log.ts";
-import { readStoredLog } from "../../src/storage/journal/stored_log.ts";
+import { cutLog } from "../../src/storage/frame_log/cut_log.ts";
+import { readStoredLog } from "../../src/storage/frame_log/stored_log.ts";
 import { MemoryDisk } from "../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../src/storage/memory/memory_log_store.ts";
 import { tempDirectory } from "../support/temp_directory.ts";

@@ -13,7 +13,7 @@ import {
   memberList,
   memberRemove,
 } from "../../client/mod.ts";
-import { CORRUPTED } from "../../storage/journal/object_record.ts";
+import { CORRUPTED } from "../../storage/frame_log/object_record.ts";
 import type { ExitStatus } from "../runtime/child_process.ts";
 import { typedCommand } from "../installation.ts";
 import { checkRuntime } from "./program.ts";

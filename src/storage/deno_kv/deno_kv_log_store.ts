@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { StorageError } from "../errors.ts";
-import { JournalLogStore } from "../journal/journal_log_store.ts";
+import { FrameLogStore } from "../frame_log/frame_log_store.ts";
 import type { LogStore } from "../log_store.ts";
 import { retryWhileLocked } from "../sqlite_retry.ts";
 import { explainKvError } from "./fenced_kv.ts";
@@ -52,7 +52,7 @@ export function denoKvLogStore(kv: Deno.Kv, options: DenoKvLogStoreOptions = {})
   requireDeno();
   options = checkOptions(options, { prefix: "any", description: "any" });
   const { prefix = PREFIX, description = "the Deno KV database" } = options;
-  const store = new JournalLogStore(new DenoKvMedium(kv, prefix, description));
+  const store = new FrameLogStore(new DenoKvMedium(kv, prefix, description));
   // Read replicas use this instead of the log, so that instances can share one copy.
   return Object.assign(store, { cache: new DenoKvCache(kv, prefix, description) });
 }
@@ -103,7 +103,7 @@ export async function openDenoKvLogStore(path: string): Promise<LogStore> {
   }
   const isLocalFile = path !== ":memory:" && !/^https?:/.test(path);
   if (isLocalFile) {
-    const store = new JournalLogStore(await openLocalDatabase(path, "serve"));
+    const store = new FrameLogStore(await openLocalDatabase(path, "serve"));
     return Object.assign(store, { localPath: resolve(path) });
   }
   try {

@@ -3,7 +3,7 @@ import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { messageOf } from "../../base/error_message.ts";
 import { StorageError, StorageLockedError, StorageTakenError } from "../errors.ts";
 import type { LockFile } from "../file/lock_file.ts";
-import { corruptionError } from "../journal/object_record.ts";
+import { corruptionError } from "../frame_log/object_record.ts";
 import { retryWhileLocked } from "../sqlite_retry.ts";
 
 /** The value of the owner key: how the owner verifies its ownership. These strings are stored. */

@@ -1,6 +1,6 @@
 import { concatBytes } from "../../base/bytes.ts";
 import { StorageCorruptedError } from "../errors.ts";
-import { corruptionError, decodeManifest, encodeManifest } from "../journal/object_record.ts";
+import { corruptionError, decodeManifest, encodeManifest } from "../frame_log/object_record.ts";
 import type { Segment, SegmentRef, SnapshotManifest } from "../common_exports.ts";
 import type { CachedSnapshot, SnapshotCache } from "../snapshot_cache.ts";
 import { retryWhileLocked } from "../sqlite_retry.ts";

@@ -6,11 +6,11 @@ import { syncDirectory } from "../file/durable_files.ts";
 import type { LockFile } from "../file/lock_file.ts";
 import { PRIVATE_FILE_MODE } from "../file/private_files.ts";
 import type { WatermarkFile } from "../file_log/watermark_file.ts";
-import type { Frame } from "../journal/frame.ts";
-import type { JournalContents, Medium } from "../journal/medium.ts";
-import { decodeMeta, META } from "../journal/object_record.ts";
+import type { Frame } from "../frame_log/frame.ts";
+import type { FrameLogContents, Medium } from "../frame_log/medium.ts";
+import { decodeMeta, META } from "../frame_log/object_record.ts";
 import { FencedKv, TRUST_MS } from "./fenced_kv.ts";
-import { KvJournal } from "./kv_journal.ts";
+import { KvFrameLog } from "./kv_frame_log.ts";
 import { KvObjects } from "./kv_objects.ts";
 import { hasFreePages, rewriteFile } from "./rewrite_file.ts";
 
@@ -41,7 +41,7 @@ interface DenoKvMediumOptions {
 export class DenoKvMedium implements Medium {
   readonly crc32 = (bytes: Uint8Array): number => crc32(bytes);
   readonly #kv: FencedKv;
-  readonly #journal: KvJournal;
+  readonly #log: KvFrameLog;
   readonly #objects: KvObjects;
   readonly #lockFile: LockFile | null;
   readonly #notes: readonly string[];
@@ -62,7 +62,8 @@ export class DenoKvMedium implements Medium {
     { lockFile = null, notes = [], readsOnly = false, local = null }: DenoKvMediumOptions = {},
   ) {
     this.#kv = new FencedKv(kv, [...prefix, "owner"], description);
-    this.#journal = new KvJournal(this.#kv, [...prefix, "journal"]);
+    // The key's name is part of the stored format.
+    this.#log = new KvFrameLog(this.#kv, [...prefix, "journal"]);
     this.#objects = new KvObjects(this.#kv, [...prefix, "object"]);
     this.#lockFile = lockFile;
     this.#notes = notes;
@@ -99,8 +100,8 @@ export class DenoKvMedium implements Medium {
     return Promise.resolve(this.#objects.names());
   }
 
-  async readJournal(): Promise<JournalContents> {
-    const { frames, notes, corruption } = await this.#journal.read(this.crc32);
+  async readLog(): Promise<FrameLogContents> {
+    const { frames, notes, corruption } = await this.#log.read(this.crc32);
     const path = this.description;
     return {
       frames,
@@ -111,24 +112,24 @@ export class DenoKvMedium implements Medium {
   }
 
   readLastIntactFrames(): Promise<readonly Frame[]> {
-    return this.#journal.readLastIntactFrames(this.crc32);
+    return this.#log.readLastIntactFrames(this.crc32);
   }
 
   truncateCorruption(): Promise<void> {
-    return this.#journal.truncateCorruption();
+    return this.#log.truncateCorruption();
   }
 
   async startWriting(): Promise<void> {
-    await this.#journal.removeLeftovers();
+    await this.#log.removeLeftovers();
     await this.#objects.removeStrays();
   }
 
   appendFrame(sequence: number, frame: Uint8Array): Promise<void> {
-    return this.#journal.append(sequence, frame);
+    return this.#log.append(sequence, frame);
   }
 
   dropFrames(sequence: number): Promise<void> {
-    return this.#journal.dropBefore(sequence);
+    return this.#log.dropBefore(sequence);
   }
 
   writeObject(name: string, bytes: Uint8Array): Promise<void> {
@@ -160,7 +161,7 @@ export class DenoKvMedium implements Medium {
   }
 
   byteLength(): number {
-    return this.#journal.byteLength() + this.#objects.byteLength();
+    return this.#log.byteLength() + this.#objects.byteLength();
   }
 
   async close(): Promise<void> {

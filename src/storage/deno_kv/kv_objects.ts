@@ -1,6 +1,6 @@
 import { concatBytes } from "../../base/bytes.ts";
 import { StorageError } from "../errors.ts";
-import { corruptionError } from "../journal/object_record.ts";
+import { corruptionError } from "../frame_log/object_record.ts";
 import type { FencedKv } from "./fenced_kv.ts";
 import { OBJECT_COMMIT_PAGES, OBJECT_PAGES_MAX, pagesOf, VALUE_BYTES_MAX } from "./kv_limits.ts";
 

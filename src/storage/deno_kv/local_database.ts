@@ -6,7 +6,7 @@ import { DiskFileSystem } from "../file/disk_file_system.ts";
 import { LockFile } from "../file/lock_file.ts";
 import { PRIVATE_FILE_MODE, restrictToOwner } from "../file/private_files.ts";
 import { WATERMARK, WatermarkFile } from "../file_log/watermark_file.ts";
-import { corruptionError } from "../journal/object_record.ts";
+import { corruptionError } from "../frame_log/object_record.ts";
 import { explainKvError } from "./fenced_kv.ts";
 import { DenoKvMedium, PREFIX } from "./kv_medium.ts";
 import { layOutNewFile } from "./new_file.ts";

@@ -1,6 +1,6 @@
 import type { SnapshotManifest } from "../common_exports.ts";
-import { corruptionError, decodeMeta, MANIFEST, META } from "../journal/object_record.ts";
-import { readStoredSegment } from "../journal/stored_log.ts";
+import { corruptionError, decodeMeta, MANIFEST, META } from "../frame_log/object_record.ts";
+import { readStoredSegment } from "../frame_log/stored_log.ts";
 import type { CachedSnapshot } from "../snapshot_cache.ts";
 import { DenoKvMedium } from "./kv_medium.ts";
 

@@ -5,7 +5,7 @@
  * Ref: https://www.sqlite.org/fileformat2.html, section 4.
  */
 import type { StorageCorruptedError } from "../errors.ts";
-import { corruptionError } from "../journal/object_record.ts";
+import { corruptionError } from "../frame_log/object_record.ts";
 
 const HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;

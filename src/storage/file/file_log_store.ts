@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { StorageError } from "../errors.ts";
-import { JournalLogStore } from "../journal/journal_log_store.ts";
+import { FrameLogStore } from "../frame_log/frame_log_store.ts";
 import type { LogStore } from "../log_store.ts";
 import { DiskFileSystem } from "./disk_file_system.ts";
 import { FileMedium } from "../file_log/file_medium.ts";
@@ -43,7 +43,7 @@ export function fileLogStore(directory: string, options: FileLogStoreOptions = {
   if (!directory) throw new TypeError("Invalid directory: fileLogStore requires a path");
   options = checkOptions(options, { segmentBytes: "any" });
   rejectServerDirectory(directory);
-  const store = new JournalLogStore(directoryMedium(directory, options));
+  const store = new FrameLogStore(directoryMedium(directory, options));
   return Object.assign(store, { localPath: resolve(directory) });
 }
 

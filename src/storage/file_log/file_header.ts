@@ -1,7 +1,7 @@
 import { ByteWriter } from "../../base/byte_writer.ts";
 import { crc32 } from "../../base/crc32.ts";
-import type { ChainPoint } from "../journal/frame.ts";
-import { corruptionError, FORMAT_VERSION, unknownVersion } from "../journal/object_record.ts";
+import type { ChainPoint } from "../frame_log/frame.ts";
+import { corruptionError, FORMAT_VERSION, unknownVersion } from "../frame_log/object_record.ts";
 
 /*
  * Every file begins with 32 bytes:
@@ -20,7 +20,7 @@ import { corruptionError, FORMAT_VERSION, unknownVersion } from "../journal/obje
 /** The size of a file's header. */
 export const FILE_HEADER_BYTES = 32;
 
-/** What a file holds: frames of the journal, or one object. */
+/** What a file holds: frames of the frame log, or one object. */
 type FileKind = "log" | "object";
 
 const MAGIC: Record<FileKind, string> = { log: "KVRMLOG\0", object: "KVRMOBJ\0" };

@@ -1,12 +1,12 @@
 /**
  * The file log, on any `FileSystem`: a disk, OPFS or memory. `FileMedium` stores objects as files,
- * and the journal through `SegmentedLog`. docs/internals/formats.md describes the format and its
+ * and the frame log through `SegmentedLog`. docs/internals/formats.md describes the format and its
  * recovery.
  */
-import type { Checksum, Frame } from "../journal/frame.ts";
-import type { JournalContents, Medium } from "../journal/medium.ts";
-import { corruptionError, META } from "../journal/object_record.ts";
-import { ObjectSizes } from "../journal/object_sizes.ts";
+import type { Checksum, Frame } from "../frame_log/frame.ts";
+import type { FrameLogContents, Medium } from "../frame_log/medium.ts";
+import { corruptionError, META } from "../frame_log/object_record.ts";
+import { ObjectSizes } from "../frame_log/object_sizes.ts";
 import { decodeFileHeader, encodeFileHeader, FILE_HEADER_BYTES } from "./file_header.ts";
 import type { FileInfo, FileSystem } from "./file_system.ts";
 import { type IsObsolete, SegmentedLog } from "./segmented_log.ts";
@@ -23,7 +23,7 @@ const OBJECT_SUFFIX = ".obj";
 const UNFINISHED_SUFFIX = ".tmp";
 
 /**
- * A directory as a {@linkcode Medium}. The journal is in `log-` files. Each object has its own
+ * A directory as a {@linkcode Medium}. The frame log is in `log-` files. Each object has its own
  * file, which is written under a temporary name, synced and renamed.
  */
 export class FileMedium implements Medium {
@@ -69,14 +69,14 @@ export class FileMedium implements Medium {
     return bytes.subarray(FILE_HEADER_BYTES);
   }
 
-  async readJournal(isObsolete?: IsObsolete): Promise<JournalContents> {
-    const { notes, corruption = null, ...journal } = await this.#log.read(
+  async readLog(isObsolete?: IsObsolete): Promise<FrameLogContents> {
+    const { notes, corruption = null, ...contents } = await this.#log.read(
       this.#listing,
       isObsolete,
     );
     const isMissing = corruption === null && this.#log.isEmpty && this.#objects.has(META);
     return {
-      ...journal,
+      ...contents,
       notes: [...this.#notes, ...notes],
       corruption: isMissing
         ? corruptionError(`${this.description}: the log files are missing`)

@@ -1,4 +1,4 @@
-import type { Checksum } from "../journal/frame.ts";
+import type { Checksum } from "../frame_log/frame.ts";
 
 /** A file that has been opened for writing. */
 export interface OpenFile {

@@ -1,5 +1,5 @@
 import type { StorageCorruptedError } from "../errors.ts";
-import { corruptionError, mismatchError } from "../journal/object_record.ts";
+import { corruptionError, mismatchError } from "../frame_log/object_record.ts";
 import {
   ALIGNMENT_BYTES,
   type ChainPoint,
@@ -10,7 +10,7 @@ import {
   frameBytes,
   readFrame,
   readFrameHeader,
-} from "../journal/frame.ts";
+} from "../frame_log/frame.ts";
 import { decodeFileHeader, FILE_HEADER_BYTES } from "./file_header.ts";
 
 /** The contents of one log file. */

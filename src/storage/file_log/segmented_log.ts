@@ -8,15 +8,15 @@ import {
   FRAME_HEADER_BYTES,
   frameBytes,
   lastRun,
-} from "../journal/frame.ts";
-import type { JournalContents } from "../journal/medium.ts";
-import { mismatchError } from "../journal/object_record.ts";
+} from "../frame_log/frame.ts";
+import type { FrameLogContents } from "../frame_log/medium.ts";
+import { mismatchError } from "../frame_log/object_record.ts";
 import { encodeFileHeader, FILE_HEADER_BYTES } from "./file_header.ts";
 import type { FileInfo, FileSystem, OpenFile } from "./file_system.ts";
 import { intactFrames, scanLogFile, type ScannedFile } from "./log_scan.ts";
 import { SpareFile } from "./spare_file.ts";
 
-/** A file of the journal. */
+/** A file of the frame log. */
 interface LogFile {
   readonly name: string;
   readonly number: number;
@@ -57,9 +57,9 @@ const RECENT_FRAMES = 32;
 const NAME = /^log-(\d{12})$/;
 
 /**
- * The journal as a sequence of append-only files. While frames are small, each file is zero-filled
- * in advance, so that an append changes no metadata and costs a single `fdatasync`. While they are
- * large, files grow with each frame.
+ * The frame log as a sequence of append-only files. While frames are small, each file is
+ * zero-filled in advance, so that an append changes no metadata and costs a single `fdatasync`.
+ * While they are large, files grow with each frame.
  *
  * Invariant: a file is started only after all frames of the previous one are durable. Compaction
  * removes files oldest first, each durably before the next.
@@ -97,7 +97,7 @@ export class SegmentedLog {
    * first pass that compaction has removed from the original. They are skipped if `isObsolete`
    * agrees.
    */
-  async read(listing: readonly FileInfo[], isObsolete?: IsObsolete): Promise<JournalContents> {
+  async read(listing: readonly FileInfo[], isObsolete?: IsObsolete): Promise<FrameLogContents> {
     const names = logFileNames(listing);
     const scans: FileScan[] = [];
     for (const name of names) scans.push(await this.#scan(name, name === names.at(-1)));
@@ -138,7 +138,7 @@ export class SegmentedLog {
     }
   }
 
-  /** Makes the scanned files the journal, up to the first corruption, which it returns. */
+  /** Makes the scanned files the frame log, up to the first corruption, which it returns. */
   #adopt(scans: readonly FileScan[]): StorageCorruptedError | null {
     for (const [i, scan] of scans.entries()) {
       const { name, byteLength, scanned, lastFrame, corruption } = scan;

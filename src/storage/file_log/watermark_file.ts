@@ -2,8 +2,8 @@ import { ByteReader } from "../../base/byte_reader.ts";
 import { ByteWriter } from "../../base/byte_writer.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { StorageCorruptedError } from "../errors.ts";
-import type { Watermark, WatermarkStore } from "../journal/medium.ts";
-import { decodeObject, encodeObject } from "../journal/object_record.ts";
+import type { Watermark, WatermarkStore } from "../frame_log/medium.ts";
+import { decodeObject, encodeObject } from "../frame_log/object_record.ts";
 import type { FileSystem, OpenFile } from "./file_system.ts";
 
 /** The file's name inside the directory of a file log. */

@@ -1,4 +1,4 @@
-import type { Watermark, WatermarkStore } from "../journal/medium.ts";
+import type { Watermark, WatermarkStore } from "../frame_log/medium.ts";
 import { explainWebError } from "../web/web_error.ts";
 
 const CACHE_NAME = "kvorum-watermarks";

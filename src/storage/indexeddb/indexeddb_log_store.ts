@@ -1,4 +1,4 @@
-import { JournalLogStore } from "../journal/journal_log_store.ts";
+import { FrameLogStore } from "../frame_log/frame_log_store.ts";
 import type { LogStore } from "../log_store.ts";
 import { IndexedDbMedium } from "./indexeddb_medium.ts";
 
@@ -22,5 +22,5 @@ import { IndexedDbMedium } from "./indexeddb_medium.ts";
  * ```
  */
 export function indexedDbLogStore(databaseName: string): LogStore {
-  return new JournalLogStore(new IndexedDbMedium(databaseName));
+  return new FrameLogStore(new IndexedDbMedium(databaseName));
 }

@@ -1,11 +1,11 @@
 import { del, get, promisifyRequest, set, type UseStore } from "idb-keyval";
 import { assert } from "../../base/assert.ts";
 import { crc32 } from "../../base/crc32.ts";
-import { frameBytes } from "../journal/frame.ts";
-import type { JournalContents, Medium } from "../journal/medium.ts";
-import { corruptionError } from "../journal/object_record.ts";
-import { readFrames } from "../journal/read_frames.ts";
-import { ObjectSizes } from "../journal/object_sizes.ts";
+import { frameBytes } from "../frame_log/frame.ts";
+import type { FrameLogContents, Medium } from "../frame_log/medium.ts";
+import { corruptionError } from "../frame_log/object_record.ts";
+import { readFrames } from "../frame_log/read_frames.ts";
+import { ObjectSizes } from "../frame_log/object_sizes.ts";
 import { UnconfirmedError } from "../web/early_commit.ts";
 import { WebLock } from "../web/web_lock.ts";
 import { CachedWatermark } from "./cached_watermark.ts";
@@ -82,7 +82,7 @@ export class IndexedDbMedium implements Medium {
     return Promise.resolve(this.#objects.names);
   }
 
-  async readJournal(): Promise<JournalContents> {
+  async readLog(): Promise<FrameLogContents> {
     const contents = await readFrames(this.#storedFrames(), this);
     for (const { sequence, payload } of contents.frames) {
       this.#remember(sequence, frameBytes(payload.length));

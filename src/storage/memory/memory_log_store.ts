@@ -3,7 +3,7 @@
  * crashes, and each process accesses it through its own `MemoryMount`.
  */
 import { FileMedium } from "../file_log/file_medium.ts";
-import { JournalLogStore } from "../journal/journal_log_store.ts";
+import { FrameLogStore } from "../frame_log/frame_log_store.ts";
 import type { LogStore } from "../log_store.ts";
 import { MemoryDisk } from "./memory_disk.ts";
 import { MemoryMount } from "./memory_mount.ts";
@@ -14,7 +14,7 @@ const SEGMENT_BYTES = 256 * 1024;
 /** Options for {@linkcode memoryLogStore}. */
 interface MemoryLogStoreOptions {
   /**
-   * The size of a file of the journal.
+   * The size of a file of the frame log.
    *
    * @default {262144}
    */
@@ -29,7 +29,7 @@ export function memoryLogStore(
   disk: MemoryDisk = new MemoryDisk(),
   options: MemoryLogStoreOptions = {},
 ): LogStore {
-  return new JournalLogStore(
+  return new FrameLogStore(
     new FileMedium(new MemoryMount(disk), options.segmentBytes ?? SEGMENT_BYTES),
   );
 }

@@ -1,6 +1,6 @@
 import { FileMedium } from "../file_log/file_medium.ts";
 import { WatermarkFile } from "../file_log/watermark_file.ts";
-import { JournalLogStore } from "../journal/journal_log_store.ts";
+import { FrameLogStore } from "../frame_log/frame_log_store.ts";
 import type { LogStore } from "../log_store.ts";
 import { OpfsFileSystem } from "./opfs_file_system.ts";
 import { checkOptions } from "../../platform/options.ts";
@@ -42,5 +42,5 @@ export interface OpfsLogStoreOptions {
 export function opfsLogStore(directoryName: string, options: OpfsLogStoreOptions = {}): LogStore {
   const { segmentBytes = SEGMENT_BYTES } = checkOptions(options, { segmentBytes: "any" });
   const fs = new OpfsFileSystem(directoryName);
-  return new JournalLogStore(new FileMedium(fs, segmentBytes, new WatermarkFile(fs)));
+  return new FrameLogStore(new FileMedium(fs, segmentBytes, new WatermarkFile(fs)));
 }

@@ -4,20 +4,20 @@ import type { Mutant } from "./mutant_source.ts";
 export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: "a corrupted log is opened",
-    file: "storage/journal/journal_log_store.ts",
-    search: "if (journal.corruption !== null) throw journal.corruption;",
+    file: "storage/frame_log/frame_log_store.ts",
+    search: "if (contents.corruption !== null) throw contents.corruption;",
     replace: "",
     caughtBy: [
-      "storage/journal/cut_log_test.ts",
+      "storage/frame_log/cut_log_test.ts",
       "up to the corruption, and cutLog() truncates it there",
     ],
   },
   {
     name: "a truncated log tail reappears",
-    file: "storage/journal/cut_log.ts",
+    file: "storage/frame_log/cut_log.ts",
     search: "await medium.appendFrame(newest.sequence + 1, writer.view());",
     replace: "",
-    caughtBy: ["storage/journal/cut_log_test.ts", "and later appends are kept"],
+    caughtBy: ["storage/frame_log/cut_log_test.ts", "and later appends are kept"],
   },
   {
     name: "unknown frame flags are accepted",
@@ -68,14 +68,14 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a record without a hard state resets it",
-    file: "storage/journal/journal_log_store.ts",
+    file: "storage/frame_log/frame_log_store.ts",
     search: "hardState: hardState ?? this.#hardState,",
     replace: "hardState: hardState ?? EMPTY_HARD_STATE,",
     caughtBy: ["storage/memory/memory_log_store_test.ts", "append() keeps many batches in order"],
   },
   {
     name: "compaction drops frames that are still needed",
-    file: "storage/journal/journal_log_store.ts",
+    file: "storage/frame_log/frame_log_store.ts",
     search: "const oldest = this.#shape.oldestFrame() ?? this.#newest.sequence;",
     replace: "const oldest = this.#newest.sequence;",
     caughtBy: [
@@ -95,11 +95,11 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a record's checksum is ignored",
-    file: "storage/journal/frame.ts",
+    file: "storage/frame_log/frame.ts",
     search: "if (payloadCrc32(payload) !== header.payloadChecksum) return null;",
     replace: "void payloadCrc32;",
     caughtBy: [
-      "storage/journal/frame_test.ts",
+      "storage/frame_log/frame_test.ts",
       "readFrame() returns null for a frame with any bit flipped or any byte missing",
     ],
   },
@@ -115,7 +115,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "acknowledged writes vanish unnoticed",
-    file: "storage/journal/stored_log.ts",
+    file: "storage/frame_log/stored_log.ts",
     search: "corruption ??= findLoss(watermark, found, place, lastFile);",
     replace: "",
     caughtBy: [

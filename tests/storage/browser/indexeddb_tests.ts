@@ -15,7 +15,7 @@ import {
 import { CachedWatermark } from "../../../src/storage/indexeddb/cached_watermark.ts";
 import { indexedDbLogStore } from "../../../src/storage/indexeddb/indexeddb_log_store.ts";
 import { StrictStore } from "../../../src/storage/indexeddb/strict_store.ts";
-import { encodeObject, META } from "../../../src/storage/journal/object_record.ts";
+import { encodeObject, META } from "../../../src/storage/frame_log/object_record.ts";
 import {
   batchOf,
   entriesOf,

@@ -7,8 +7,8 @@ import type { OpenFile } from "../../../src/storage/file_log/file_system.ts";
 import { CachedWatermark } from "../../../src/storage/indexeddb/cached_watermark.ts";
 import { IndexedDbMedium } from "../../../src/storage/indexeddb/indexeddb_medium.ts";
 import { indexedDbLogStore } from "../../../src/storage/indexeddb/indexeddb_log_store.ts";
-import type { Medium } from "../../../src/storage/journal/medium.ts";
-import { JournalLogStore } from "../../../src/storage/journal/journal_log_store.ts";
+import type { Medium } from "../../../src/storage/frame_log/medium.ts";
+import { FrameLogStore } from "../../../src/storage/frame_log/frame_log_store.ts";
 import type { LogStore } from "../../../src/storage/log_store.ts";
 import { OpfsFileSystem } from "../../../src/storage/opfs/opfs_file_system.ts";
 import { opfsLogStore } from "../../../src/storage/opfs/opfs_log_store.ts";
@@ -42,7 +42,7 @@ abstract class BrowserPlace implements StorePlace {
   store(): LogStore {
     const medium = this.newMedium();
     this.#media.push(medium);
-    return new JournalLogStore(medium);
+    return new FrameLogStore(medium);
   }
 
   async kill(): Promise<void> {

@@ -13,7 +13,7 @@ import {
   StorageTakenError,
   StorageVersionError,
 } from "../../../src/storage/errors.ts";
-import { encodeObject, META } from "../../../src/storage/journal/object_record.ts";
+import { encodeObject, META } from "../../../src/storage/frame_log/object_record.ts";
 import {
   batchOf,
   bytesOf,
@@ -247,20 +247,20 @@ Deno.test("denoKvLogStore() recovers the old or the new snapshot after a crash a
 });
 
 Deno.test("denoKvLogStore() refuses corrupted pages", async () => {
-  const journal = (sequence: number): Deno.KvKey => ["kvorum", "journal", sequence, 0];
+  const frameKey = (sequence: number): Deno.KvKey => ["kvorum", "journal", sequence, 0];
   const flip = async (kv: Deno.Kv, key: Deno.KvKey, at: number): Promise<void> => {
     const bytes = (await kv.get<Uint8Array>(key)).value!;
     bytes[(at + bytes.length) % bytes.length] ^= 4;
     await kv.set(key, bytes);
   };
   const corruptions: Array<[string, (kv: Deno.Kv) => Promise<unknown>]> = [
-    ["header", (kv) => flip(kv, journal(3), 5)],
-    ["payload", (kv) => flip(kv, journal(3), 30)],
-    ["last record", (kv) => flip(kv, journal(5), 30)],
-    ["lost record", (kv) => kv.delete(journal(3))],
-    ["lost beginning", (kv) => kv.delete(journal(1))],
-    ["not bytes", (kv) => kv.set(journal(3), "text")],
-    ["foreign page", async (kv) => kv.set(journal(4), (await kv.get(journal(3))).value)],
+    ["header", (kv) => flip(kv, frameKey(3), 5)],
+    ["payload", (kv) => flip(kv, frameKey(3), 30)],
+    ["last record", (kv) => flip(kv, frameKey(5), 30)],
+    ["lost record", (kv) => kv.delete(frameKey(3))],
+    ["lost beginning", (kv) => kv.delete(frameKey(1))],
+    ["not bytes", (kv) => kv.set(frameKey(3), "text")],
+    ["foreign page", async (kv) => kv.set(frameKey(4), (await kv.get(frameKey(3))).value)],
     ["meta", (kv) => flip(kv, ["kvorum", "object", "page", "meta", 1, 0], 26)],
     ["lost meta", (kv) => kv.delete(["kvorum", "object", "pointer", "meta"])],
     ["manifest", (kv) => flip(kv, ["kvorum", "object", "page", "manifest", 1, 0], 26)],

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { DenoKvMedium } from "../../../src/storage/deno_kv/kv_medium.ts";
 import { LockFile } from "../../../src/storage/file/lock_file.ts";
-import { JournalLogStore } from "../../../src/storage/journal/journal_log_store.ts";
+import { FrameLogStore } from "../../../src/storage/frame_log/frame_log_store.ts";
 import type { StorePlace } from "../../../src/storage/conformance/log_store_suite.ts";
 
 /** A Deno KV file in a temporary directory. It can simulate a crash of the stores that use it. */
@@ -21,7 +21,7 @@ export class KvPlace implements StorePlace {
     this.#layOut = layOut;
   }
 
-  async store(): Promise<JournalLogStore> {
+  async store(): Promise<FrameLogStore> {
     const lockFile = new LockFile(`${this.path}.lock`);
     if (!existsSync(this.path)) await this.#layOut(this.path);
     const kv = await Deno.openKv(this.path);
@@ -42,7 +42,7 @@ export class KvPlace implements StorePlace {
         return typeof value === "function" ? value.bind(target) : value;
       },
     });
-    return new JournalLogStore(new DenoKvMedium(proxied, ["kvorum"], this.path, { lockFile }));
+    return new FrameLogStore(new DenoKvMedium(proxied, ["kvorum"], this.path, { lockFile }));
   }
 
   #counted(operation: Deno.AtomicOperation): Deno.AtomicOperation {

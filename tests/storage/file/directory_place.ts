@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { DiskFileSystem } from "../../../src/storage/file/disk_file_system.ts";
 import { FileMedium } from "../../../src/storage/file_log/file_medium.ts";
 import type { FileSystem } from "../../../src/storage/file_log/file_system.ts";
-import { JournalLogStore } from "../../../src/storage/journal/journal_log_store.ts";
+import { FrameLogStore } from "../../../src/storage/frame_log/frame_log_store.ts";
 import type { StorePlace } from "../../../src/storage/conformance/log_store_suite.ts";
 
 export const SEGMENT_BYTES = 64 * 1024;
@@ -15,7 +15,7 @@ export class DirectoryPlace implements StorePlace {
   #mounted: Array<() => Promise<void>> = [];
   #isFailing = false;
 
-  store(): JournalLogStore {
+  store(): FrameLogStore {
     const disk = new DiskFileSystem(this.directory);
     const opened: Array<() => void> = [];
     let isKilled = false;
@@ -46,7 +46,7 @@ export class DirectoryPlace implements StorePlace {
         return typeof value === "function" ? value.bind(target) : value;
       },
     });
-    return new JournalLogStore(new FileMedium(bound, SEGMENT_BYTES));
+    return new FrameLogStore(new FileMedium(bound, SEGMENT_BYTES));
   }
 
   async kill(): Promise<void> {

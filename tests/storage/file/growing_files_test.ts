@@ -5,7 +5,7 @@ import { batchOf, entriesOf } from "../../../src/storage/conformance/fixtures.ts
 import { StorageCorruptedError, StorageError } from "../../../src/storage/errors.ts";
 import { FileMedium } from "../../../src/storage/file_log/file_medium.ts";
 import { WatermarkFile } from "../../../src/storage/file_log/watermark_file.ts";
-import { JournalLogStore } from "../../../src/storage/journal/journal_log_store.ts";
+import { FrameLogStore } from "../../../src/storage/frame_log/frame_log_store.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { MemoryMount } from "../../../src/storage/memory/memory_mount.ts";
 import { sized } from "../../support/size.ts";
@@ -17,7 +17,7 @@ const FIRST_FRAMES = 13;
 
 async function open(disk: MemoryDisk) {
   const fs = new MemoryMount(disk);
-  const store = new JournalLogStore(new FileMedium(fs, SEGMENT_BYTES, new WatermarkFile(fs)));
+  const store = new FrameLogStore(new FileMedium(fs, SEGMENT_BYTES, new WatermarkFile(fs)));
   const { entries } = await store.open();
   let last = entries.length;
   const append = async (count: number, entryBytes: number) => {

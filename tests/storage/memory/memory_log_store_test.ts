@@ -5,7 +5,7 @@ import {
   StorageLockedError,
 } from "../../../src/storage/errors.ts";
 import { FileMedium } from "../../../src/storage/file_log/file_medium.ts";
-import { JournalLogStore } from "../../../src/storage/journal/journal_log_store.ts";
+import { FrameLogStore } from "../../../src/storage/frame_log/frame_log_store.ts";
 import { MemoryMount } from "../../../src/storage/memory/memory_mount.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
@@ -84,7 +84,7 @@ Deno.test("memoryLogStore() counts all bytes of a file that a large batch has ex
 Deno.test("a file log fills and then replaces its file, whatever segmentBytes is given as", async () => {
   for (const [segmentBytes, isReplaced] of [[null, false], ["4096", true], [NaN, false]]) {
     const disk = new MemoryDisk();
-    const store = new JournalLogStore(new FileMedium(new MemoryMount(disk), segmentBytes));
+    const store = new FrameLogStore(new FileMedium(new MemoryMount(disk), segmentBytes));
     await store.open();
     const count = () => disk.fileNames().filter((name) => !name.endsWith(".tmp")).length;
     await store.append(batchOf(entriesOf(1, 1, 1, 3_000)));

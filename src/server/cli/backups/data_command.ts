@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { formatId, NO_MEMBER } from "../../../base/ids.ts";
 import { encodeSnapshotFile } from "../../../core/state_machine/snapshot_file.ts";
 import { EntryKind } from "../../../core/raft/entry.ts";
-import { cutLog } from "../../../storage/journal/cut_log.ts";
+import { cutLog } from "../../../storage/frame_log/cut_log.ts";
 import { CommandError } from "../../../base/command_error.ts";
 import { copyData, type DataLocation, findData } from "../../serve/data/data_directory.ts";
 import { type StoredMember, summarize, withStoredMember } from "../../serve/data/stored_member.ts";

@@ -22,7 +22,7 @@ import {
 import { codeOf, explainFileError } from "../../../storage/file/file_error.ts";
 import { directoryMedium, fileLogStore } from "../../../storage/file/file_log_store.ts";
 import { restrictToOwner } from "../../../storage/file/private_files.ts";
-import type { Medium } from "../../../storage/journal/medium.ts";
+import type { Medium } from "../../../storage/frame_log/medium.ts";
 import { StorageError } from "../../../storage/errors.ts";
 import type { LogStore } from "../../../storage/log_store.ts";
 import { memoryLogStore } from "../../../storage/memory/memory_log_store.ts";

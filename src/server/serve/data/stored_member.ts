@@ -10,15 +10,15 @@ import {
   type MemberIdentity,
   storedIdentity,
 } from "../../../backend/member/membership/identity.ts";
-import type { Medium } from "../../../storage/journal/medium.ts";
-import { withoutRecoverySteps } from "../../../storage/journal/object_record.ts";
-import type { ReplayedLog } from "../../../storage/journal/replay.ts";
+import type { Medium } from "../../../storage/frame_log/medium.ts";
+import { withoutRecoverySteps } from "../../../storage/frame_log/object_record.ts";
+import type { ReplayedLog } from "../../../storage/frame_log/replay.ts";
 import {
   readStoredLog,
   readStoredSegment,
   salvageLog,
   type StoredLog,
-} from "../../../storage/journal/stored_log.ts";
+} from "../../../storage/frame_log/stored_log.ts";
 import { CommandError } from "../../../base/command_error.ts";
 import { type DataLocation, mediumAt } from "./data_directory.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { InvariantError } from "../../../src/base/assert.ts";
-import { LogShape } from "../../../src/storage/journal/log_shape.ts";
+import { LogShape } from "../../../src/storage/frame_log/log_shape.ts";
 import { entriesFrom } from "../../../src/storage/conformance/fixtures.ts";
 
 function shapeOf(...frames: Array<[first: number, terms: number[]]>): LogShape {

@@ -1,6 +1,6 @@
 /**
  * The part of the durable log that storage adapters share. An adapter implements `Medium`, and
- * `JournalLogStore` builds a `LogStore` on it. `replay.ts` recovers the log from its records.
+ * `FrameLogStore` builds a `LogStore` on it. `replay.ts` recovers the log from its records.
  */
 import { messageOf } from "../../base/error_message.ts";
 import { assert } from "../../base/assert.ts";
@@ -41,14 +41,14 @@ const WRITER_BYTES = 64 * 1024;
  *
  * @example Wrap a medium
  * ```ts
- * import { JournalLogStore, type Medium } from "@kvorum/kvorum/storage";
+ * import { FrameLogStore, type Medium } from "@kvorum/kvorum/storage";
  *
  * const closed = { description: "nowhere", close: () => Promise.resolve() } as Medium;
- * const error = await new JournalLogStore(closed).open().then(() => null, (reason) => reason);
+ * const error = await new FrameLogStore(closed).open().then(() => null, (reason) => reason);
  * console.log(error); // a medium must also implement lock() and the other methods
  * ```
  */
-export class JournalLogStore implements LogStore {
+export class FrameLogStore implements LogStore {
   readonly #medium: Medium;
   readonly #writer = new ByteWriter(WRITER_BYTES);
   #state: State = "new";
@@ -57,7 +57,7 @@ export class JournalLogStore implements LogStore {
   #hardState: HardState = EMPTY_HARD_STATE;
   #incarnation = 0;
   #snapshotIndex = 0;
-  /** The newest durable frame of the journal. */
+  /** The newest durable frame of the frame log. */
   #newest = CHAIN_ORIGIN;
   /** The newest frame that the watermark names; ahead of `#newest` while an append completes. */
   #markedSequence = 0;
@@ -93,8 +93,8 @@ export class JournalLogStore implements LogStore {
 
   async #recover(incarnationMin: number): Promise<RecoveredLog> {
     const medium = this.#medium;
-    const { meta, manifest, log, ...journal } = await readStoredLog(medium);
-    if (journal.corruption !== null) throw journal.corruption;
+    const { meta, manifest, log, ...contents } = await readStoredLog(medium);
+    if (contents.corruption !== null) throw contents.corruption;
     const strays = await this.#findSegments(manifest);
 
     await medium.startWriting();
@@ -104,13 +104,13 @@ export class JournalLogStore implements LogStore {
     const identity = meta?.identity ?? null;
     await medium.writeObject(META, encodeMeta({ incarnation, identity }));
 
-    this.#newest = journal.frames.at(-1) ?? CHAIN_ORIGIN;
+    this.#newest = contents.frames.at(-1) ?? CHAIN_ORIGIN;
     this.#incarnation = incarnation;
     this.#shape = log.shape;
     this.#hardState = log.hardState;
     this.#snapshotIndex = manifest?.index ?? 0;
     await medium.watermark?.write(this.#watermark());
-    const notes = [...journal.notes, ...log.notes];
+    const notes = [...contents.notes, ...log.notes];
     if (strays.length > 0) {
       notes.push(`Removed ${strays.length} segments of an incomplete snapshot`);
     }

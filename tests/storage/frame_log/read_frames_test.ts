@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { ByteWriter } from "../../../src/base/byte_writer.ts";
 import { crc32 } from "../../../src/base/crc32.ts";
-import { beginFrame, CHAIN_ORIGIN, endFrame } from "../../../src/storage/journal/frame.ts";
-import { readFrames } from "../../../src/storage/journal/read_frames.ts";
+import { beginFrame, CHAIN_ORIGIN, endFrame } from "../../../src/storage/frame_log/frame.ts";
+import { readFrames } from "../../../src/storage/frame_log/read_frames.ts";
 
 const MEDIUM = { description: "a list", crc32: (bytes: Uint8Array) => crc32(bytes) };
 

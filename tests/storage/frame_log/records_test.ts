@@ -4,7 +4,7 @@ import { MalformedBytesError } from "../../../src/base/byte_reader.ts";
 import { ByteWriter } from "../../../src/base/byte_writer.ts";
 import type { EntryKind } from "../../../src/core/raft/entry.ts";
 import { StorageCorruptedError, StorageVersionError } from "../../../src/storage/errors.ts";
-import { readBatchRecord, writeBatchRecord } from "../../../src/storage/journal/batch_record.ts";
+import { readBatchRecord, writeBatchRecord } from "../../../src/storage/frame_log/batch_record.ts";
 import {
   decodeManifest,
   decodeMeta,
@@ -13,7 +13,7 @@ import {
   encodeMeta,
   encodeObject,
   META,
-} from "../../../src/storage/journal/object_record.ts";
+} from "../../../src/storage/frame_log/object_record.ts";
 import { bytesOf, manifestOf, segmentOf } from "../../../src/storage/conformance/fixtures.ts";
 
 const members = fc.array(fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }), { maxLength: 7 });

@@ -13,7 +13,7 @@ import {
   pointBefore,
   readFrame,
   readFrameHeader,
-} from "../../../src/storage/journal/frame.ts";
+} from "../../../src/storage/frame_log/frame.ts";
 import { bytesOf } from "../../../src/storage/conformance/fixtures.ts";
 
 const sum = (bytes: Uint8Array): number => crc32(bytes);

@@ -4,7 +4,7 @@ import { type Entry, readEntryKind } from "../../core/raft/entry.ts";
 import type { HardState } from "../../core/raft/hard_state.ts";
 
 /*
- * The payload of a frame in the journal: one atomic write to the log.
+ * The payload of a frame in the frame log: one atomic write to the log.
  *
  *   varint  first index that the log holds after this write; earlier entries are compacted
  *   varint  term

@@ -11,9 +11,9 @@ import {
   pointBefore,
   readFrame,
   readFrameHeader,
-} from "../journal/frame.ts";
-import type { JournalContents } from "../journal/medium.ts";
-import { corruptionError } from "../journal/object_record.ts";
+} from "../frame_log/frame.ts";
+import type { FrameLogContents } from "../frame_log/medium.ts";
+import { corruptionError } from "../frame_log/object_record.ts";
 import type { FencedKv } from "./fenced_kv.ts";
 import { COMMIT_PAGES_MAX, COMMIT_REMOVALS_MAX, pagesOf, VALUE_BYTES_MAX } from "./kv_limits.ts";
 
@@ -33,10 +33,10 @@ interface PageRef {
 }
 
 /**
- * The journal in Deno KV. Each frame is split into pages under `[..., sequence, page]`. A large
+ * The frame log in Deno KV. Each frame is split into pages under `[..., sequence, page]`. A large
  * frame takes several commits, and is valid only once its last page is stored.
  */
-export class KvJournal {
+export class KvFrameLog {
   readonly #kv: FencedKv;
   readonly #prefix: Deno.KvKey;
   #pages: PageRef[] = [];
@@ -49,7 +49,7 @@ export class KvJournal {
   }
 
   /** Reads all frames up to the first corruption. */
-  async read(crc32: Checksum): Promise<JournalContents> {
+  async read(crc32: Checksum): Promise<FrameLogContents> {
     const frames: Frame[] = [];
     try {
       const notes = await this.#readInto(frames, crc32);
@@ -140,7 +140,7 @@ export class KvJournal {
         typeof nextSequence !== "number" || typeof page !== "number" ||
         !(value instanceof Uint8Array)
       ) {
-        throw corruptionError(`${this.#kv.description}: invalid page in the journal`);
+        throw corruptionError(`${this.#kv.description}: invalid page in the log`);
       }
       if (nextSequence !== sequence) {
         if (pages.length > 0) yield { sequence, firstPage, pages };
@@ -199,7 +199,7 @@ export class KvJournal {
         }
       });
     }
-    assert(this.#byteLength >= 0, "KvJournal removed more bytes than it held");
+    assert(this.#byteLength >= 0, "KvFrameLog removed more bytes than it held");
   }
 
   /** How many bytes the frames occupy. */

@@ -8,7 +8,7 @@ import type { SnapshotManifest } from "../../core/raft/snapshot.ts";
 import { StorageCorruptedError, StorageVersionError } from "../errors.ts";
 import { beginFrame, type Checksum, endFrame, frameBytes, readFrame } from "./frame.ts";
 
-/** The format version of the journal and its objects. */
+/** The format version of the frame log and its objects. */
 export const FORMAT_VERSION = 1;
 /** The name of the object that holds the member's identity and incarnation. */
 export const META = "meta";

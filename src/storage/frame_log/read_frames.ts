@@ -1,9 +1,9 @@
 import { type ChainPoint, follows, type Frame, pointBefore, readFrame } from "./frame.ts";
-import type { JournalContents, Medium } from "./medium.ts";
+import type { FrameLogContents, Medium } from "./medium.ts";
 import { corruptionError } from "./object_record.ts";
 
 /**
- * Implements `readJournal` for a {@linkcode Medium} that stores each frame as one value. `stored`
+ * Implements `readLog` for a {@linkcode Medium} that stores each frame as one value. `stored`
  * yields the frames' bytes, oldest first.
  *
  * @example
@@ -18,7 +18,7 @@ import { corruptionError } from "./object_record.ts";
 export async function readFrames(
   stored: AsyncIterable<unknown> | Iterable<unknown>,
   { description, crc32 }: Pick<Medium, "description" | "crc32">,
-): Promise<JournalContents> {
+): Promise<FrameLogContents> {
   const frames: Frame[] = [];
   let point: ChainPoint | null = null;
   for await (const bytes of stored) {

@@ -1,5 +1,5 @@
 /**
- * Decides whether the Raft log is complete although part of the journal is missing or unreadable.
+ * Decides whether the Raft log is complete although part of the frame log is missing or unreadable.
  */
 import type { SnapshotMeta } from "../../core/raft/snapshot.ts";
 import { StorageCorruptedError } from "../errors.ts";
@@ -14,7 +14,7 @@ export interface GapContext {
 }
 
 /**
- * Replays a journal that has a gap between the frames `older` and `newer`.
+ * Replays a frame log that has a gap between the frames `older` and `newer`.
  *
  * @returns The complete log, or null if the gap may have held an entry that is still needed.
  */

@@ -6,7 +6,7 @@ import type { Medium } from "./medium.ts";
 import type { StoredLog } from "./stored_log.ts";
 
 /**
- * Discards the entries from `fromIndex` on, and everything after a corruption in the journal.
+ * Discards the entries from `fromIndex` on, and everything after a corruption in the frame log.
  *
  * Safety: a member that restarts without entries it has acknowledged can make the cluster lose
  * them. The caller must know that these entries are unneeded or already lost.

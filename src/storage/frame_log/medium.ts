@@ -1,15 +1,15 @@
 import type { StorageCorruptedError } from "../errors.ts";
 import type { Checksum, Frame } from "./frame.ts";
 
-/** The journal as a medium read it. */
-export interface JournalContents {
+/** The frame log as a medium read it. */
+export interface FrameLogContents {
   /** All complete frames, in sequence. */
   readonly frames: readonly Frame[];
   /** Log messages about recovery, such as a discarded torn write. */
   readonly notes: readonly string[];
-  /** The corruption at which reading stopped, or null if the journal is intact. */
+  /** The corruption at which reading stopped, or null if the frame log is intact. */
   readonly corruption?: StorageCorruptedError | null;
-  /** The file that holds the end of the journal, for error messages. */
+  /** The file that holds the end of the frame log, for error messages. */
   readonly lastFile?: string;
 }
 
@@ -37,7 +37,7 @@ export interface WatermarkStore {
 }
 
 /**
- * The backend of a {@linkcode JournalLogStore}: a journal of numbered frames and a set of named
+ * The backend of a {@linkcode FrameLogStore}: a log of numbered frames and a set of named
  * objects, both opaque to it.
  *
  * The store calls `lock`, then reads, then calls `startWriting`, then writes. A medium must not
@@ -59,18 +59,18 @@ export interface Medium {
   /** Lists the names of all objects. */
   objectNames(): Promise<readonly string[]>;
   /**
-   * Reads the journal up to the first corruption. A medium that finds a gap may return only the
+   * Reads the frame log up to the first corruption. A medium that finds a gap may return only the
    * frames after it, if `isObsolete` confirms that the log does not need the older ones.
    */
-  readJournal(
+  readLog(
     isObsolete?: (older: readonly Frame[], newer: readonly Frame[]) => boolean,
-  ): Promise<JournalContents>;
+  ): Promise<FrameLogContents>;
   /**
    * Reads the last run of consecutive intact frames, so that data after a corruption can be saved.
    */
   readLastIntactFrames?(): Promise<readonly Frame[]>;
   /**
-   * Removes the corruption that `readJournal` found and all later frames. Precedes `startWriting`.
+   * Removes the corruption that `readLog` found and all later frames. Precedes `startWriting`.
    */
   truncateCorruption?(): Promise<void>;
   /** Cleans up after interrupted writes. New frames follow those just read. */

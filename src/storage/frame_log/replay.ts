@@ -7,7 +7,7 @@ import type { Frame } from "./frame.ts";
 import { LogShape } from "./log_shape.ts";
 import { corruptionError } from "./object_record.ts";
 
-/** The log that results from replaying a journal. */
+/** The log that results from replaying a frame log. */
 export interface ReplayedLog {
   readonly hardState: HardState;
   readonly entries: readonly Entry[];
@@ -18,8 +18,8 @@ export interface ReplayedLog {
 }
 
 /**
- * Replays a journal's records, and checks the result against the snapshot. It does no I/O. `place`
- * names the data in errors.
+ * Replays a frame log's records, and checks the result against the snapshot. It does no I/O.
+ * `place` names the data in errors.
  */
 export function replay(
   frames: readonly Frame[],

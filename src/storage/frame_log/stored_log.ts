@@ -1,7 +1,7 @@
 import type { SegmentRef, SnapshotManifest } from "../../core/raft/snapshot.ts";
 import type { StorageCorruptedError } from "../errors.ts";
-import { replayAcrossGap, replayWithoutOlder } from "./journal_gap.ts";
-import type { JournalContents, Medium, Watermark } from "./medium.ts";
+import { replayAcrossGap, replayWithoutOlder } from "./log_gap.ts";
+import type { FrameLogContents, Medium, Watermark } from "./medium.ts";
 import {
   corruptionError,
   decodeManifest,
@@ -16,8 +16,8 @@ import {
 import { replay, type ReplayedLog } from "./replay.ts";
 
 /** The log, snapshot manifest and metadata in a medium. */
-export interface StoredLog extends Pick<JournalContents, "frames" | "notes"> {
-  /** Why the journal could not be read to its acknowledged end, or null. */
+export interface StoredLog extends Pick<FrameLogContents, "frames" | "notes"> {
+  /** Why the frame log could not be read to its acknowledged end, or null. */
   readonly corruption: StorageCorruptedError | null;
   /** Null if it is missing or unreadable. */
   readonly watermark: Watermark | null;
@@ -30,8 +30,8 @@ export interface StoredLog extends Pick<JournalContents, "frames" | "notes"> {
 }
 
 /**
- * Reads a locked medium without changing it. The journal is read up to its first corruption.
- * @throws {StorageCorruptedError} for corruption outside the journal
+ * Reads a locked medium without changing it. The frame log is read up to its first corruption.
+ * @throws {StorageCorruptedError} for corruption outside the frame log
  */
 export async function readStoredLog(medium: Medium): Promise<StoredLog> {
   const place = medium.description;
@@ -42,15 +42,15 @@ export async function readStoredLog(medium: Medium): Promise<StoredLog> {
   const meta = metaBytes === null ? null : decodeMeta(metaBytes, place);
   const manifestBytes = await medium.readObject(MANIFEST);
   const manifest = manifestBytes === null ? null : decodeManifest(manifestBytes, place);
-  const journal = await medium.readJournal((older, newer) =>
+  const contents = await medium.readLog((older, newer) =>
     replayWithoutOlder(older, newer, { snapshot: manifest, watermark }) !== null
   );
-  const { frames, lastFile = place } = journal;
-  let corruption = journal.corruption ?? null;
+  const { frames, lastFile = place } = contents;
+  let corruption = contents.corruption ?? null;
   if (meta === null && (manifest !== null || frames.length > 0 || storedMark !== null)) {
     throw corruption ?? corruptionError(`${place}: "${META}" is missing`);
   }
-  const notes = [...journal.notes];
+  const notes = [...contents.notes];
   if (storedMark === "unreadable") {
     notes.push(`Ignored the corrupted watermark ${medium.watermark?.description}`);
   } else if (watermark !== null) {

@@ -7,7 +7,7 @@ import { crc32 } from "../../base/crc32.ts";
  *
  *   offset  bytes
  *        0      4  length of the payload, at least 1
- *        4      8  sequence: one more than the predecessor's; 0 for objects outside the journal
+ *        4      8  sequence: one more than the predecessor's; 0 for objects outside the frame log
  *       12      4  the checksum in the predecessor's header, so that frames form a chain
  *       16      4  CRC-32 of the payload
  *       20      4  CRC-32 of the bytes 0 to 19
@@ -50,7 +50,7 @@ export interface FrameHeader {
   readonly checksum: number;
 }
 
-/** A verified record of the journal. */
+/** A verified record of the frame log. */
 export interface Frame {
   /** One more than its predecessor's. */
   readonly sequence: number;
@@ -137,13 +137,13 @@ export function readFrame(
   return { sequence, previous, checksum, payload };
 }
 
-/** A position in the journal: just after the frame with this sequence and checksum. */
+/** A position in the frame log: just after the frame with this sequence and checksum. */
 export interface ChainPoint {
   readonly sequence: number;
   readonly checksum: number;
 }
 
-/** The position before a journal's first frame. */
+/** The position before a frame log's first frame. */
 export const CHAIN_ORIGIN: ChainPoint = { sequence: 0, checksum: 0x6b76_6f72 };
 
 /** Whether a frame with this header is the next one after `point`. */
@@ -164,7 +164,7 @@ export async function lastRun(frames: AsyncIterable<Frame>): Promise<Frame[]> {
   return run;
 }
 
-/** The position before a frame, for the oldest frame of a compacted journal. */
+/** The position before a frame, for the oldest frame of a compacted frame log. */
 export function pointBefore(
   frame: { readonly sequence: number; readonly previous: number },
 ): ChainPoint {

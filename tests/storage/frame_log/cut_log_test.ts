@@ -2,10 +2,10 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { openLocalDatabase } from "../../../src/storage/deno_kv/local_database.ts";
 import { StorageCorruptedError } from "../../../src/storage/errors.ts";
 import { FileMedium } from "../../../src/storage/file_log/file_medium.ts";
-import { cutLog } from "../../../src/storage/journal/cut_log.ts";
-import { JournalLogStore } from "../../../src/storage/journal/journal_log_store.ts";
-import type { Medium } from "../../../src/storage/journal/medium.ts";
-import { readStoredLog, type StoredLog } from "../../../src/storage/journal/stored_log.ts";
+import { cutLog } from "../../../src/storage/frame_log/cut_log.ts";
+import { FrameLogStore } from "../../../src/storage/frame_log/frame_log_store.ts";
+import type { Medium } from "../../../src/storage/frame_log/medium.ts";
+import { readStoredLog, type StoredLog } from "../../../src/storage/frame_log/stored_log.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { MemoryMount } from "../../../src/storage/memory/memory_mount.ts";
 import {
@@ -62,7 +62,7 @@ function inDatabase(): Place {
 
 /** Ten records of two entries each, and a snapshot at 4. */
 async function fill(place: Place): Promise<void> {
-  const store = new JournalLogStore(await place.medium());
+  const store = new FrameLogStore(await place.medium());
   await store.open();
   for (let i = 0; i < 10; i++) {
     await store.append(batchOf(entriesOf(1 + 2 * i, 2, 1, 60), hardStateOf(1 + i, 5n, 2 * i)));
@@ -89,13 +89,13 @@ for (const [name, newPlace] of Object.entries({ "the file log": onDisk, "Deno KV
     const place = newPlace();
     await fill(place);
     await withStored(place, (medium, stored) => cutLog(medium, stored, 12));
-    const store = new JournalLogStore(await place.medium());
+    const store = new FrameLogStore(await place.medium());
     const { entries, hardState } = await store.open();
     assertEquals(entries, entriesOf(1, 11, 1, 60));
     assertEquals(hardState, hardStateOf(10, 5n, 11));
     await store.append(batchOf(entriesOf(12, 1, 2)));
     await store.close();
-    const again = new JournalLogStore(await place.medium());
+    const again = new FrameLogStore(await place.medium());
     assertEquals((await again.open()).entries, [
       ...entriesOf(1, 11, 1, 60),
       ...entriesOf(12, 1, 2),
@@ -107,14 +107,14 @@ for (const [name, newPlace] of Object.entries({ "the file log": onDisk, "Deno KV
     const place = newPlace();
     await fill(place);
     await place.corrupt(7);
-    const store = new JournalLogStore(await place.medium());
+    const store = new FrameLogStore(await place.medium());
     await assertRejects(() => store.open(), StorageCorruptedError, "record 7");
     await withStored(place, async (medium, stored) => {
       assert(stored.corruption !== null);
       assertEquals(stored.log.entries, entriesOf(1, 12, 1, 60));
       await cutLog(medium, stored, 13);
     });
-    const again = new JournalLogStore(await place.medium());
+    const again = new FrameLogStore(await place.medium());
     const { entries, hardState, notes, incarnation } = await again.open();
     assertEquals(
       [entries, hardState, notes],
@@ -123,20 +123,20 @@ for (const [name, newPlace] of Object.entries({ "the file log": onDisk, "Deno KV
     assertEquals(incarnation, 2);
     await again.append(batchOf(entriesOf(13, 1, 2)));
     await again.close();
-    const last = new JournalLogStore(await place.medium());
+    const last = new FrameLogStore(await place.medium());
     assertEquals((await last.open()).entries.at(-1), entriesOf(13, 1, 2)[0]);
     await last.close();
   });
 }
 
-Deno.test("JournalLogStore reports how many entries it drops for conflicting with the snapshot", async () => {
+Deno.test("FrameLogStore reports how many entries it drops for conflicting with the snapshot", async () => {
   const place = onDisk();
   await fill(place);
-  const store = new JournalLogStore(await place.medium());
+  const store = new FrameLogStore(await place.medium());
   await store.open();
   await store.saveSnapshot(manifestOf(9, 2, []), []);
   await store.close();
-  const again = new JournalLogStore(await place.medium());
+  const again = new FrameLogStore(await place.medium());
   const { entries, notes } = await again.open();
   assertEquals([entries, notes], [[], ["Dropped 20 entries that the snapshot at 9 replaces"]]);
   await again.close();
