@@ -14,5 +14,5 @@
  *
  * @module
  */
-export * from "./src/client/mod.ts";
+export * from "./src/entries/client.ts";
 export { VERSION } from "./src/version.ts";

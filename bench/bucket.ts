@@ -8,7 +8,7 @@
  * The model charges $5 per million PUTs or LISTs, and $0.40 per million GETs. With several writers,
  * the instance that appends for the others makes most of the puts.
  */
-import { lock, type Store } from "../src/host/serverless/mod.ts";
+import { lock, type Store } from "../src/entries/serverless.ts";
 import { type Counts, ModelBucket } from "../tests/extras/bucket/model_bucket.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";

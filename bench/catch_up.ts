@@ -14,7 +14,7 @@
  * those writes.
  */
 import { randomBytes, randomInt } from "node:crypto";
-import { type SharedDatabase, status, type Store } from "../src/host/serverless/mod.ts";
+import { type SharedDatabase, status, type Store } from "../src/entries/serverless.ts";
 import { payloadBytes } from "../tests/backend/serverless/network.ts";
 import { PostgresServer } from "../tests/backend/serverless/postgres_server.ts";
 import { sleep } from "../tests/support/sleep.ts";

@@ -7,7 +7,7 @@
  * store needs for a put: one check and two sets.
  */
 import process from "node:process";
-import type * as Serverless from "../src/host/serverless/mod.ts";
+import type * as Serverless from "../src/entries/serverless.ts";
 import { tempDirectory } from "../tests/support/temp_directory.ts";
 import { integerFlag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";

@@ -10,7 +10,7 @@
  */
 import process from "node:process";
 import type * as Main from "../mod.ts";
-import type * as Embedded from "../src/host/embedded/mod.ts";
+import type * as Embedded from "../src/entries/embedded.ts";
 import { memoryLogStore } from "../src/storage/memory/memory_log_store.ts";
 import { Workerd } from "../tests/integrations/cloudflare/workerd.ts";
 import { bundleProgram } from "../tests/support/bundle_program.ts";

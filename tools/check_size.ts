@@ -10,7 +10,7 @@ interface Measured {
 }
 
 const SCRIPTS: Readonly<Record<string, Measured>> = {
-  "src/client/mod.ts": { gzip: "the whole client" },
+  "src/entries/client.ts": { gzip: "the whole client" },
   "src/host/browser/worker.ts": { gzip: "the browser replica's worker" },
   "tests/client/browser/small_page.ts": {
     gzip: "a page with connect() and lock()",

@@ -1,6 +1,6 @@
 /** The JavaScript clients that `coordination_load.ts` drives, behind one interface. */
 import { createRequire } from "node:module";
-import type * as Kvorum from "../../src/client/mod.ts";
+import type * as Kvorum from "../../src/entries/client.ts";
 
 /** Acquires a lock, and returns the function that releases it. */
 export type Acquire = () => Promise<() => Promise<unknown>>;

@@ -1,7 +1,7 @@
 /** The measurements of `bench/links.ts`. */
-import type * as Client from "../../src/client/mod.ts";
+import type * as Client from "../../src/entries/client.ts";
 import { op } from "../../src/client/kv/txn.ts";
-import type * as Replica from "../../src/host/read_replica/mod.ts";
+import type * as Replica from "../../src/entries/read_replica.ts";
 import { Site } from "../../tests/host/browser/site.ts";
 import { ChromiumPage } from "../../tests/support/chromium.ts";
 import type { ShapedLink } from "../../tests/support/shaped_link.ts";
@@ -161,10 +161,12 @@ async function measureLag(
 }
 
 async function openInBrowser({ source }: Subject, url: string): Promise<Figures> {
+  const config = new URL("../deno.json", source);
+  const { exports } = JSON.parse(Deno.readTextFileSync(config));
   await using stack = new AsyncDisposableStack();
   const site = stack.use(
     await Site.open({
-      "/page.js": new URL("host/browser/mod.ts", source),
+      "/page.js": new URL(exports["./browser"], config),
       "/worker.js": new URL("host/browser/worker.ts", source),
     }),
   );

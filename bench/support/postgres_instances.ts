@@ -2,7 +2,7 @@
 import { pathToFileURL } from "node:url";
 import type * as postgres from "../../src/backend/serverless/adapters/postgres/mod.ts";
 import type * as sqlite from "../../src/backend/serverless/adapters/sqlite/mod.ts";
-import type * as serverless from "../../src/host/serverless/mod.ts";
+import type * as serverless from "../../src/entries/serverless.ts";
 import { checkOut, PREVIOUS, RELEASES } from "../../tests/upgrade/releases.ts";
 import { importInstalled } from "./installed_library.ts";
 

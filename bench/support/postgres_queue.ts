@@ -20,7 +20,7 @@ const EMPTY_MS = 500;
 
 const QUEUES: Record<string, (url: string) => Promise<Queue>> = {
   async Kvorum(url) {
-    const { openStore, Queue, work } = await import("../../src/host/serverless/mod.ts");
+    const { openStore, Queue, work } = await import("../../src/entries/serverless.ts");
     const adapter = await import("../../src/backend/serverless/adapters/postgres/mod.ts");
     const { client } = await openStore({ database: adapter.postgresDatabase(url) });
     return {

@@ -5,7 +5,7 @@
 import pg from "pg";
 import { DenoKvDatabase } from "../../src/backend/serverless/adapters/deno_kv_database.ts";
 import type { Append, SharedDatabase, Store } from "../../src/host/serverless/mod.ts";
-import type * as serverless from "../../src/host/serverless/mod.ts";
+import type * as serverless from "../../src/entries/serverless.ts";
 import type * as postgres from "../../src/backend/serverless/adapters/postgres/mod.ts";
 import { say } from "../../tools/say.ts";
 import { sleep } from "../../tests/support/sleep.ts";

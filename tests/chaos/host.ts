@@ -138,7 +138,7 @@ export interface Stage {
   readonly prng: Prng;
   readonly findings: Findings;
   /** The library under test. */
-  readonly kvorum: typeof import("../../src/host/serverless/mod.ts");
+  readonly kvorum: typeof import("../../src/entries/serverless.ts");
   /** A client on the direct route, with a long deadline. */
   readonly truth: KvorumClient;
   /**

@@ -18,7 +18,7 @@ import {
   tryLock,
   typed,
   work,
-} from "../../src/client/mod.ts";
+} from "../../src/entries/client.ts";
 import { AlarmAction, AlarmType, MAINTENANCE } from "../../src/proto/maintenance.ts";
 import { secondCopy } from "../support/second_copy.ts";
 import { dropStackFrames } from "../support/stack_frames.ts";

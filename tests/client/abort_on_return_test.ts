@@ -7,7 +7,7 @@ import {
   Queue,
   typed,
   watchState,
-} from "../../src/client/mod.ts";
+} from "../../src/entries/client.ts";
 import { turn, watched, withClient } from "./recipes/fixture.ts";
 
 Deno.test("abortOnReturn() ends a pending wait when the reader cancels", () =>

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import fc from "../support/packages/fast_check.ts";
 import { MultiplexServer } from "../support/multiplex_server.ts";
-import * as kvorum from "../../src/client/mod.ts";
+import * as kvorum from "../../src/entries/client.ts";
 import type { Connected } from "./connected_client.ts";
 import { everyTransport } from "./every_transport.ts";
 import { LocalMember } from "../support/local_member.ts";

@@ -1,7 +1,7 @@
 /** Options may inherit their signal, as a `Request` does. A copy by `...` would lose it. */
 import { assertEquals } from "@std/assert";
 import { exportKeys, importKeys } from "../../src/client/admin/key_transfer.ts";
-import * as K from "../../src/client/mod.ts";
+import * as K from "../../src/entries/client.ts";
 import { intercept } from "./recipes/intercept.ts";
 import { withRig } from "./situations/rig.ts";
 

@@ -1,6 +1,6 @@
 /** Null, NaN and strings in place of a number either do what the caller meant, or throw. */
 import { assertEquals, assertRejects } from "@std/assert";
-import * as kvorum from "../../src/client/mod.ts";
+import * as kvorum from "../../src/entries/client.ts";
 import { withClient } from "./recipes/fixture.ts";
 
 const { op, Session } = kvorum;

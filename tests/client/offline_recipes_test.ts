@@ -2,7 +2,7 @@
  * A recipe honours `signal` and `deadlineMs`, at whichever request the network stops responding.
  */
 import { assertEquals } from "@std/assert";
-import * as kvorum from "../../src/client/mod.ts";
+import * as kvorum from "../../src/entries/client.ts";
 import { Deployment } from "../backend/serverless/deployment.ts";
 
 const { Barrier, DoubleBarrier, Leadership, Lock, ReadLock, Session, WriteLock } = kvorum;

@@ -4,7 +4,7 @@
  */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { runInNewContext } from "node:vm";
-import * as first from "../../src/client/mod.ts";
+import * as first from "../../src/entries/client.ts";
 import { secondCopy } from "../support/second_copy.ts";
 import { until, watched, withClient } from "./recipes/fixture.ts";
 

@@ -2,7 +2,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { Buffer } from "node:buffer";
-import * as K from "../../src/client/mod.ts";
+import * as K from "../../src/entries/client.ts";
 import { testOnBoth, withClient } from "./recipes/fixture.ts";
 
 testOnBoth("the bytes of every result convert to their text", async ({ client }) => {

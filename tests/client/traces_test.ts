@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { connect, Queue, work } from "../../src/client/mod.ts";
+import { connect, Queue, work } from "../../src/entries/client.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { ServedMember } from "../support/served_member.ts";
 

@@ -1,6 +1,6 @@
 /** Every public call of the client has the same rule for its options. */
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import * as K from "../../src/client/mod.ts";
+import * as K from "../../src/entries/client.ts";
 import * as stores from "../../src/integrations/stores/mod.ts";
 import { withClient } from "./recipes/fixture.ts";
 import { take, texts } from "../extras/jobs/job_fixture.ts";

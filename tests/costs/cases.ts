@@ -1,6 +1,6 @@
 /** The rows of the table of costs. */
 import { SeededPrng } from "../../src/base/prng.ts";
-import * as kvorum from "../../src/client/mod.ts";
+import * as kvorum from "../../src/entries/client.ts";
 import { listStore, writableListStore } from "../../src/integrations/stores/mod.ts";
 import { type Case, type Rig, times, VALUE } from "./rig.ts";
 

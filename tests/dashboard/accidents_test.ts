@@ -12,7 +12,7 @@ import {
   Session,
   Users,
   work,
-} from "../../src/client/mod.ts";
+} from "../../src/entries/client.ts";
 import { databaseOf } from "../../src/host/browser/names.ts";
 import { copySite } from "../support/built_site.ts";
 import { ChromiumPage } from "../support/chromium.ts";

@@ -1,6 +1,6 @@
 /** The Keys, Jobs and Leases pages in Chromium, as root and as a user with few permissions. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { authEnable, connect, op, Queue, Roles, Users, work } from "../../src/client/mod.ts";
+import { authEnable, connect, op, Queue, Roles, Users, work } from "../../src/entries/client.ts";
 import { copySite } from "../support/built_site.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { LocalCluster } from "../support/local_cluster.ts";

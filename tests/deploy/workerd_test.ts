@@ -104,7 +104,7 @@ Deno.test({
   async fn() {
     const url = (path: string) => JSON.stringify(new URL(path, import.meta.url).href);
     await using worker = await startWorker(`
-      import { lock, openStore } from ${url("../../src/host/serverless/mod.ts")};
+      import { lock, openStore } from ${url("../../src/entries/serverless.ts")};
       import { MemoryDatabase } from ${url("../backend/serverless/memory_database.ts")};
       const database = new MemoryDatabase(Date.now);
       const uses = {

@@ -1,7 +1,7 @@
 /** `kvorum serve --peers` as real processes. */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import fs from "node:fs";
-import * as kvorum from "../../src/client/mod.ts";
+import * as kvorum from "../../src/entries/client.ts";
 import { parseServeOptions } from "../../src/server/flags/serve_flags.ts";
 import { Authority, writeFiles } from "../support/certificate_authority.ts";
 import { freePorts } from "../support/free_ports.ts";

@@ -7,7 +7,7 @@ import {
   rateLimit,
   schedule,
   work,
-} from "../../src/client/mod.ts";
+} from "../../src/entries/client.ts";
 import { openStore } from "../../src/host/serverless/mod.ts";
 import { until } from "../support/until.ts";
 import { ETCD, LocalCluster } from "../support/local_cluster.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { InProcessMember, op } from "../../src/host/embedded/mod.ts";
+import { InProcessMember, op } from "../../src/entries/embedded.ts";
 import { openStore } from "../../src/host/serverless/mod.ts";
 import { MemoryDisk } from "../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../src/storage/memory/memory_log_store.ts";

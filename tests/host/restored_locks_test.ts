@@ -1,7 +1,7 @@
 /** After a restore, a new holder waits until a holder of the old store has certainly stopped. */
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { sqliteDatabase } from "../../src/backend/serverless/adapters/sqlite/mod.ts";
-import * as kvorum from "../../src/client/mod.ts";
+import * as kvorum from "../../src/entries/client.ts";
 import { noteRestore, RESTORE_LEASE } from "../../src/core/lease/restore_lease.ts";
 import { Queue, work } from "../../src/extras/jobs/mod.ts";
 import { schedule } from "../../src/extras/schedules/mod.ts";

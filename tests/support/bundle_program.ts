@@ -57,10 +57,10 @@ async function sharedFromPackage(entry: URL): Promise<string> {
 
 /** Bundles the program's own files in the checkout, and then the package in the project. */
 async function fromPackage(entry: URL): Promise<string> {
-  const packaged = ["@kvorum/kvorum", "@kvorum/kvorum/*", "*/client/mod.ts"];
+  const packaged = ["@kvorum/kvorum", "@kvorum/kvorum/*", "*/client/mod.ts", "*/entries/client.ts"];
   // The checker in `src/server/verify/` imports the client's entry point by its path.
   const program = (await fromSource(entry, [...EXTERNAL, ...packaged]))
-    .replaceAll(/from "[^"]*\/client\/mod\.ts"/g, 'from "@kvorum/kvorum"');
+    .replaceAll(/from "[^"]*\/(?:client\/mod|entries\/client)\.ts"/g, 'from "@kvorum/kvorum"');
   assertMatch(program, /from "@kvorum\/kvorum/, `${entry} must import the package by name`);
   const path = `${tempDirectory()}/program.js`;
   await Deno.writeTextFile(path, program);

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { lock, Queue, schedule, work } from "../../src/client/mod.ts";
+import { lock, Queue, schedule, work } from "../../src/entries/client.ts";
 import { simulate, type Simulated, SimulationError } from "../../src/testing/mod.ts";
 
 /** A resource outside the cluster. */

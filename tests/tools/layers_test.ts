@@ -126,16 +126,14 @@ Deno.test("checkLayers() reports an import between two folders of one rank", asy
   );
 });
 
-Deno.test("checkLayers() lets only the client's entry point import an extra, and only three", async () => {
+Deno.test("checkLayers() lets an entry point import an extra, but not the client", async () => {
   await assertProblems(
     {
       "src/extras/jobs/mod.ts": value,
-      "src/extras/deno_kv/mod.ts": value,
-      "src/client/mod.ts": `import "../extras/jobs/mod.ts";\nimport "../extras/deno_kv/mod.ts";`,
-      "src/client/a.ts": `import "../extras/jobs/mod.ts";`,
+      "src/entries/client.ts": `import "../extras/jobs/mod.ts";`,
+      "src/client/mod.ts": `import "../extras/jobs/mod.ts";`,
     },
-    "src/client/mod.ts:2 imports ../extras/deno_kv/mod.ts",
-    "src/client/a.ts:1 imports ../extras/jobs/mod.ts",
+    "src/client/mod.ts:1 imports ../extras/jobs/mod.ts",
   );
 });
 

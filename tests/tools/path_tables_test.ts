@@ -5,7 +5,7 @@ import { fullJobs } from "../../tools/ci/full.ts";
 import { gateJobs } from "../../tools/ci/gate.ts";
 import { CORE_FOLDERS, SMOKE_TESTS } from "../../tools/ci/quick.ts";
 import { CLIENT_PAGES } from "../../tools/docs/api_reference.ts";
-import { EXTERNAL_USERS, EXTRAS_OF_CLIENT, LAYERS, MODULES } from "../../tools/layers.ts";
+import { EXTERNAL_USERS, LAYERS, MODULES } from "../../tools/layers.ts";
 import { sourceFiles } from "../../tools/source_files.ts";
 import { LONG_TESTS } from "../../tools/test_files.ts";
 
@@ -18,7 +18,6 @@ const TABLES = {
     ...LAYERS.flatMap(({ names }) => names.map((name) => `src/${name}`)),
     ...Object.entries(MODULES).flatMap(([path, { importsOnly = [] }]) => [path, ...importsOnly]),
     ...EXTERNAL_USERS,
-    ...EXTRAS_OF_CLIENT,
   ],
   "quick.ts": [...CORE_FOLDERS, ...Object.keys(SMOKE_TESTS)],
   "test_files.ts": LONG_TESTS,

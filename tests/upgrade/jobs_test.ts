@@ -1,7 +1,7 @@
 /** Workers, producers and schedules of the previous release, beside the current ones. */
 import { assert, assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
-import * as current from "../../src/client/mod.ts";
+import * as current from "../../src/entries/client.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { until } from "../support/until.ts";
 import { cachedRelease, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";

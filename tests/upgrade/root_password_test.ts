@@ -1,7 +1,7 @@
 /** Stores of 0.14.0, which records no `rootPasswordVersion`. */
 import { assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
-import * as current from "../../src/host/serverless/mod.ts";
+import * as current from "../../src/entries/serverless.ts";
 import { MemoryDatabase } from "../backend/serverless/memory_database.ts";
 import { cheapHashes } from "../support/cheap_hashes.ts";
 import { cachedRelease, hasHistory, RELEASES } from "./releases.ts";

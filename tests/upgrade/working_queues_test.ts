@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
 import { COUNTERS_LEVEL, LEVEL_BEFORE } from "../../src/base/level.ts";
-import * as current from "../../src/client/mod.ts";
+import * as current from "../../src/entries/client.ts";
 import { isNext } from "../../src/proto/jobs.ts";
 import { intercept } from "../client/recipes/intercept.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";

@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import type { JobInfo, Queue } from "../../client/mod.ts";
+import type { JobInfo, Queue } from "../../extras/jobs/mod.ts";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
 import { submitHandler } from "../ui/forms.ts";
 import { plural } from "../ui/units.ts";

@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { escapeMisleading } from "../../base/key_text.ts";
-import type { JobInfo, JobState, Queue } from "../../client/mod.ts";
+import type { JobInfo, JobState, Queue } from "../../extras/jobs/mod.ts";
 import { Editor } from "../editor/editor.tsx";
 import { formatsOf, formatValue, previewOf } from "../keys/value_format.ts";
 import { ConfirmButton } from "../ui/confirm_button.tsx";

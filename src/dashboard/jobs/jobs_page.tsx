@@ -5,7 +5,8 @@
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { escapeMisleading } from "../../base/key_text.ts";
-import { type JobState, type KvorumClient, Queue } from "../../client/mod.ts";
+import { type JobState, Queue } from "../../extras/jobs/mod.ts";
+import type { KvorumClient } from "../../client/mod.ts";
 import type { PageProps } from "../page_props.ts";
 import { editableRanges, readableRanges } from "../session/permitted_ranges.ts";
 import { submitHandler } from "../ui/forms.ts";

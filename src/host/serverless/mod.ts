@@ -1,15 +1,4 @@
-/**
- * Kvorum without servers: a store whose log is a shared database, such as Deno KV, PostgreSQL or
- * SQLite. Instances need no connection to each other, and may start, freeze and stop at any time.
- * This module also exports the client and its recipes.
- *
- * `openStore` serves a `SharedLog`, which applies the entries of a `SharedDatabase` to its own
- * state machine: `LogWriter` appends, `LogReader` catches up, and `ReadBarrier` decides when a read
- * must wait.
- *
- * @module
- */
-export * from "../../client/mod.ts";
+/** What `src/entries/serverless.ts` exports beside the client. */
 export { restoreStore } from "./backup.ts";
 export type { Backups, ListedBackup, ReadBackupOptions } from "../../backend/backups.ts";
 export type { BackupSource } from "../../backend/serverless/snapshots/backup_source.ts";

@@ -8,7 +8,7 @@ import {
   namespaced,
   op,
   Queue,
-} from "../../../src/client/mod.ts";
+} from "../../../src/entries/client.ts";
 import { AlarmType } from "../../../src/proto/maintenance.ts";
 import { next, raiseTo6, wait } from "../services/job_calls.ts";
 import { GuardedMember, PASSWORD } from "../users.ts";

@@ -12,7 +12,7 @@ import {
   op,
   Queue,
   status,
-} from "../../../src/client/mod.ts";
+} from "../../../src/entries/client.ts";
 import { bearerIdOf, subjectOf } from "../../../src/client/transport/token_bearer.ts";
 import { work } from "../../../src/extras/jobs/mod.ts";
 import { InProcessMember } from "../../../src/host/embedded/in_process_member.ts";

@@ -10,7 +10,7 @@ import {
   op,
   PriorityQueue,
   Queue,
-} from "../../../src/client/mod.ts";
+} from "../../../src/entries/client.ts";
 import { encodeToBytes } from "../../../src/proto/codec.ts";
 import { CommandKind } from "../../../src/proto/command.ts";
 import { NextRequest, NextStop } from "../../../src/proto/jobs.ts";

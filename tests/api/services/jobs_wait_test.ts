@@ -4,7 +4,7 @@ import { INTERNAL_CONTEXT } from "../../../src/api/call_context.ts";
 import { createServices } from "../../../src/api/services/services.ts";
 import { MultiplexServer } from "../../support/multiplex_server.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
-import { connect, Queue } from "../../../src/client/mod.ts";
+import { connect, Queue } from "../../../src/entries/client.ts";
 import { turn, until } from "../../client/recipes/fixture.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { TurningClock } from "../../support/manual_clock.ts";

@@ -15,7 +15,7 @@ import {
   restoreStore,
   StoreDataError,
   Users,
-} from "../../../src/host/serverless/mod.ts";
+} from "../../../src/entries/serverless.ts";
 import { CliRunner } from "../../server/cli/fake_terminal.ts";
 import { CA, issue } from "../../net/x509/openssl.ts";
 import { freePorts } from "../../support/free_ports.ts";

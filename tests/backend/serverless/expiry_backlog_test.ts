@@ -13,7 +13,7 @@ import {
   status,
   type Store,
   Users,
-} from "../../../src/host/serverless/mod.ts";
+} from "../../../src/entries/serverless.ts";
 import { FEED } from "../../../src/proto/feed.ts";
 import { MemoryPages } from "../../core/mvcc/paged/memory_pages.ts";
 import { Deployment, NEAR } from "./deployment.ts";

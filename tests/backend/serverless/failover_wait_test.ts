@@ -1,7 +1,7 @@
 /** After a failover that may have lost locks, new holders wait for the old ones. Virtual time. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type * as db from "../../../src/backend/serverless/database.ts";
-import * as kvorum from "../../../src/client/mod.ts";
+import * as kvorum from "../../../src/entries/client.ts";
 import { Queue, work } from "../../../src/extras/jobs/mod.ts";
 import { Deployment, NEAR } from "./deployment.ts";
 import { OrderingDatabase } from "./ordering_database.ts";

@@ -1,6 +1,6 @@
 /** The claims of jobs on a serverless store, which no wall clock ends. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { PriorityQueue, Queue, setWarningHandler, work } from "../../../src/client/mod.ts";
+import { PriorityQueue, Queue, setWarningHandler, work } from "../../../src/entries/client.ts";
 import { forgetWarnings } from "../../../src/platform/warnings.ts";
 import { Deployment, OrderedDeployment } from "./deployment.ts";
 

@@ -10,7 +10,7 @@ import {
   revert,
   Session,
   snapshot,
-} from "../../../src/host/serverless/mod.ts";
+} from "../../../src/entries/serverless.ts";
 import { Deployment, OrderedDeployment } from "./deployment.ts";
 
 const FLAGS = { prefix: "f/" };

@@ -17,7 +17,7 @@ import {
   semaphore,
   Session,
   tryLock,
-} from "../../../src/client/mod.ts";
+} from "../../../src/entries/client.ts";
 import { aborted } from "../../../src/client/recipes/wait.ts";
 import { channelPair } from "../../../src/net/channel/channel.ts";
 import { Deployment } from "./deployment.ts";

@@ -2,7 +2,7 @@
  * Two instances on the PostgreSQL database named by the last argument. Prints what they computed.
  */
 import process from "node:process";
-import { lock, openStore, restoreStore, snapshot } from "../../../src/host/serverless/mod.ts";
+import { lock, openStore, restoreStore, snapshot } from "../../../src/entries/serverless.ts";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
 
 const [url, name] = process.argv.slice(-2);

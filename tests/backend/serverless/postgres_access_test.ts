@@ -7,7 +7,7 @@ import {
   assertThrows,
 } from "@std/assert";
 import pg from "pg";
-import { KvorumError, lock, restoreStore, snapshot } from "../../../src/host/serverless/mod.ts";
+import { KvorumError, lock, restoreStore, snapshot } from "../../../src/entries/serverless.ts";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
 import { until } from "../../support/until.ts";
 import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts";

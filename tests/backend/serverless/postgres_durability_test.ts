@@ -1,6 +1,6 @@
 /** Commits that PostgreSQL shows although its synchronous standby does not have them. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { KvorumError, OutcomeUnknownError } from "../../../src/host/serverless/mod.ts";
+import { KvorumError, OutcomeUnknownError } from "../../../src/entries/serverless.ts";
 import { until } from "../../support/until.ts";
 import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts";
 import { openOnPostgres as open } from "./postgres_store.ts";

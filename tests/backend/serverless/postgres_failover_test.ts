@@ -1,6 +1,6 @@
 /** A primary and a synchronous standby that fail, wake slowly and change roles. */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { KvorumError, OutcomeUnknownError, type Store } from "../../../src/host/serverless/mod.ts";
+import { KvorumError, OutcomeUnknownError, type Store } from "../../../src/entries/serverless.ts";
 import { until } from "../../support/until.ts";
 import { MovingAddress } from "./moving_address.ts";
 import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts";

@@ -4,7 +4,7 @@ import { disconnect } from "../../../src/backend/serverless/adapters/postgres/co
 import { parseConnectionString } from "../../../src/backend/serverless/adapters/postgres/connection_string.ts";
 import { runStatement } from "../../../src/backend/serverless/adapters/postgres/driver.ts";
 import { PrimaryFinder } from "../../../src/backend/serverless/adapters/postgres/primary_finder.ts";
-import { KvorumError, type Store } from "../../../src/host/serverless/mod.ts";
+import { KvorumError, type Store } from "../../../src/entries/serverless.ts";
 import { MovingAddress } from "./moving_address.ts";
 import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts";
 import { openOnPostgres as open } from "./postgres_store.ts";

@@ -3,7 +3,7 @@ import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/
 import pg from "pg";
 import { runStatement } from "../../../src/backend/serverless/adapters/postgres/driver.ts";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
-import { KvorumError, type Store } from "../../../src/host/serverless/mod.ts";
+import { KvorumError, type Store } from "../../../src/entries/serverless.ts";
 import { until } from "../../support/until.ts";
 import { cachedRelease, hasHistory, RELEASES } from "../../upgrade/releases.ts";
 import { MovingAddress } from "./moving_address.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { KvorumError, openStore, type StoreEvent } from "../../../src/host/serverless/mod.ts";
+import { KvorumError, openStore, type StoreEvent } from "../../../src/entries/serverless.ts";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import { until } from "../../support/until.ts";

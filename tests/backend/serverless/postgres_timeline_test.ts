@@ -1,6 +1,6 @@
 /** The wait of new holders after PostgreSQL has promoted a standby. */
 import { assertEquals } from "@std/assert";
-import { Lock, Session, type Store, tryLock } from "../../../src/host/serverless/mod.ts";
+import { Lock, Session, type Store, tryLock } from "../../../src/entries/serverless.ts";
 import { MovingAddress } from "./moving_address.ts";
 import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts";
 import { openOnPostgres as open } from "./postgres_store.ts";

@@ -4,7 +4,7 @@ import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/
 import { compactionDue } from "../../../src/backend/serverless/log/retention.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
 import { MvccStore } from "../../../src/core/mvcc/store.ts";
-import { CompactedError, op, openStore } from "../../../src/host/serverless/mod.ts";
+import { CompactedError, op, openStore } from "../../../src/entries/serverless.ts";
 import { fullSizeTest } from "../../support/size.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 

@@ -11,7 +11,7 @@ import {
   status,
   type Store,
   Users,
-} from "../../../src/host/serverless/mod.ts";
+} from "../../../src/entries/serverless.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { Login } from "../../../src/proto/login.ts";
 import { Deployment, type Instance, NEAR } from "./deployment.ts";

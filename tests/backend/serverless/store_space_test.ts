@@ -1,6 +1,6 @@
 /** What a store does with a write that does not fit. */
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { op, status } from "../../../src/host/serverless/mod.ts";
+import { op, status } from "../../../src/entries/serverless.ts";
 import { Deployment } from "./deployment.ts";
 
 const VALUE = new Uint8Array(100_000);

@@ -20,7 +20,7 @@ import {
   type Store,
   type StoreOptions,
   Users,
-} from "../../../src/host/serverless/mod.ts";
+} from "../../../src/entries/serverless.ts";
 import { sleep } from "../../support/sleep.ts";
 import { until } from "../../support/until.ts";
 import { cheapHashes } from "../../support/cheap_hashes.ts";

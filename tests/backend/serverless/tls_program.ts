@@ -2,7 +2,7 @@
  * Opens a store with each URL among the arguments, and prints "ok" or the error's code for each.
  */
 import process from "node:process";
-import { type KvorumError, openStore } from "../../../src/host/serverless/mod.ts";
+import { type KvorumError, openStore } from "../../../src/entries/serverless.ts";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
 
 const outcomes: string[] = [];

@@ -14,7 +14,7 @@ import {
   semaphore,
   work,
   WriteLock,
-} from "../../../src/client/mod.ts";
+} from "../../../src/entries/client.ts";
 import { countBelow, withClient } from "./fixture.ts";
 
 Deno.test("a queue leaves other keys and queues below its name alone", () =>

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { MemberError } from "../../../src/backend/errors.ts";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { KvU64, openKv } from "../../../src/extras/deno_kv/mod.ts";
-import * as K from "../../../src/client/mod.ts";
+import * as K from "../../../src/entries/client.ts";
 import { openStore } from "../../../src/host/serverless/mod.ts";
 import { CommandKind } from "../../../src/proto/command.ts";
 import { TestCluster } from "../../../src/testing/mod.ts";

@@ -1,7 +1,7 @@
 /** Keys with 19 digits below a queue's name, which are etcd's items or a user's records. */
 import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { JOBS_LEVEL, LEVEL } from "../../../src/base/level.ts";
-import { jsonCodec, Queue, work } from "../../../src/client/mod.ts";
+import { jsonCodec, Queue, work } from "../../../src/entries/client.ts";
 import { withClient } from "../../client/recipes/fixture.ts";
 import { crash, take, texts } from "./job_fixture.ts";
 

@@ -7,7 +7,7 @@ import {
   PriorityQueue,
   Queue,
   work,
-} from "../../../src/client/mod.ts";
+} from "../../../src/entries/client.ts";
 import { countBelow, until, watched, withClient } from "../../client/recipes/fixture.ts";
 import { intercept, puts } from "../../client/recipes/intercept.ts";
 import { crash, deadLetters, nextDueMs, take, texts, withEachClaimer } from "./job_fixture.ts";

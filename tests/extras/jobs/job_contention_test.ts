@@ -1,6 +1,6 @@
 /** What competing workers cost, and in which order they start jobs. */
 import { assert, assertEquals } from "@std/assert";
-import { PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
+import { PriorityQueue, Queue, work } from "../../../src/entries/client.ts";
 import { encodeToBytes } from "../../../src/proto/codec.ts";
 import { countBelow, turn, until, watched, withClient } from "../../client/recipes/fixture.ts";
 import { fullSizeTest, sized } from "../../support/size.ts";

@@ -1,7 +1,7 @@
 // deno-lint-ignore-file no-console -- a test captures what is logged
 /** How workers handle crashes, shutdowns, retries and stranded jobs. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { lead, Lock, PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
+import { lead, Lock, PriorityQueue, Queue, work } from "../../../src/entries/client.ts";
 import { aborted } from "../../../src/client/recipes/wait.ts";
 import { countBelow, until, watched, withClient } from "../../client/recipes/fixture.ts";
 import { crash, deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";

@@ -3,7 +3,7 @@
 import { OWN_JOBS_LEVEL } from "../../../src/core/state_machine/jobs/take_jobs.ts";
 import { JobKeys } from "../../../src/extras/jobs/layout/keys.ts";
 import { readNextDue } from "../../../src/extras/jobs/worker/due.ts";
-import { Queue, work } from "../../../src/client/mod.ts";
+import { Queue, work } from "../../../src/entries/client.ts";
 import { withClient } from "../../client/recipes/fixture.ts";
 
 /**

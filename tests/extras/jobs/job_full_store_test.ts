@@ -1,6 +1,13 @@
 /** Workers on a store that has reached its quota. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { alarms, disarm, KvorumError, namespaced, Queue, work } from "../../../src/client/mod.ts";
+import {
+  alarms,
+  disarm,
+  KvorumError,
+  namespaced,
+  Queue,
+  work,
+} from "../../../src/entries/client.ts";
 import { clearAlarmCommand } from "../../../src/core/state_machine/own_commands.ts";
 import { CommandKind } from "../../../src/proto/command.ts";
 import { AlarmType } from "../../../src/proto/maintenance.ts";

@@ -1,7 +1,7 @@
 /** When a worker may claim from its cached view, and how it adapts to a server's limits. */
 import { assert, assertEquals } from "@std/assert";
 import { outcomeUnknown } from "../../../src/client/errors.ts";
-import { KvorumError, PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
+import { KvorumError, PriorityQueue, Queue, work } from "../../../src/entries/client.ts";
 import { JobHead } from "../../../src/extras/jobs/worker/head.ts";
 import { JobKeys } from "../../../src/extras/jobs/layout/keys.ts";
 import { countBelow, turn, until, watched, withClient } from "../../client/recipes/fixture.ts";

@@ -1,6 +1,6 @@
 /** Which job a `jobId` or an `id` names. */
 import { assertEquals } from "@std/assert";
-import { PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
+import { PriorityQueue, Queue, work } from "../../../src/entries/client.ts";
 import { countBelow, withClient } from "../../client/recipes/fixture.ts";
 import { deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 

@@ -1,6 +1,6 @@
 /** The documented limits, defaults and boundaries of job queues. */
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { NonRetryableError, PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
+import { NonRetryableError, PriorityQueue, Queue, work } from "../../../src/entries/client.ts";
 import { describe, detailsOf } from "../../../src/extras/jobs/worker/errors.ts";
 import { checkWorkOptions } from "../../../src/extras/jobs/work.ts";
 import { countBelow, until, withClient } from "../../client/recipes/fixture.ts";

@@ -11,7 +11,7 @@ import {
   PriorityQueue,
   Queue,
   work,
-} from "../../../src/client/mod.ts";
+} from "../../../src/entries/client.ts";
 import { JOBS } from "../../../src/proto/jobs.ts";
 import { TurningClock } from "../../support/manual_clock.ts";
 import { countBelow, turn, until, watched, withClient } from "../../client/recipes/fixture.ts";

@@ -10,7 +10,7 @@ import {
   Queue,
   transact,
   work,
-} from "../../../src/client/mod.ts";
+} from "../../../src/entries/client.ts";
 import { countBelow, testOnBoth, until, withClient } from "../../client/recipes/fixture.ts";
 import { deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 import { sized } from "../../support/size.ts";

@@ -8,7 +8,7 @@ import {
   PriorityQueue,
   Queue,
   transact,
-} from "../../../src/client/mod.ts";
+} from "../../../src/entries/client.ts";
 import { payloadBytes } from "../../backend/serverless/network.ts";
 import { turn, watched, withClient } from "../../client/recipes/fixture.ts";
 import { deletes, intercept, keysIn } from "../../client/recipes/intercept.ts";

@@ -1,7 +1,7 @@
 // deno-lint-ignore-file no-console -- the test captures a warning
 /** A worker with `untilEmpty` tells an unreachable store from an empty queue. */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { connect, FetchTransport, KvorumError, Queue, work } from "../../../src/client/mod.ts";
+import { connect, FetchTransport, KvorumError, Queue, work } from "../../../src/entries/client.ts";
 import { TurningClock } from "../../support/manual_clock.ts";
 import { turn, withClient } from "../../client/recipes/fixture.ts";
 

@@ -1,6 +1,6 @@
 /** Workers and producers that overtake each other at a chosen request. */
 import { assert, assertEquals } from "@std/assert";
-import { NonRetryableError, Queue, work } from "../../../src/client/mod.ts";
+import { NonRetryableError, Queue, work } from "../../../src/entries/client.ts";
 import { JobKeys } from "../../../src/extras/jobs/layout/keys.ts";
 import { countBelow, until, withClient } from "../../client/recipes/fixture.ts";
 import { deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";

@@ -1,7 +1,7 @@
 /** How interrupted jobs return to their queue, and what that costs the other jobs. */
 import { assert, assertEquals } from "@std/assert";
 import { KvorumError, outcomeUnknown } from "../../../src/client/errors.ts";
-import { PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
+import { PriorityQueue, Queue, work } from "../../../src/entries/client.ts";
 import { aborted } from "../../../src/client/recipes/wait.ts";
 import { JOBS } from "../../../src/proto/jobs.ts";
 import { LEASE } from "../../../src/proto/lease.ts";

@@ -1,7 +1,7 @@
 /** What a worker does with failed requests, stale views and the events of its queue. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { KvorumError, outcomeUnknown, OutcomeUnknownError } from "../../../src/client/errors.ts";
-import { PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
+import { PriorityQueue, Queue, work } from "../../../src/entries/client.ts";
 import { untilDue } from "../../../src/extras/jobs/worker/due.ts";
 import { JobKeys } from "../../../src/extras/jobs/layout/keys.ts";
 import { JobWatch } from "../../../src/extras/jobs/worker/watch.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import fc from "../../support/packages/fast_check.ts";
-import { KvorumError, PriorityQueue, Queue } from "../../../src/client/mod.ts";
+import { KvorumError, PriorityQueue, Queue } from "../../../src/entries/client.ts";
 import type { LocalMember } from "../../support/local_member.ts";
 import {
   countBelow,

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { type Job, KvorumError, PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
+import { type Job, KvorumError, PriorityQueue, Queue, work } from "../../../src/entries/client.ts";
 import { aborted } from "../../../src/client/recipes/wait.ts";
 import { countBelow, testOnBoth, turn, until, withClient } from "../../client/recipes/fixture.ts";
 import { crash, deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { KvorumError, rateLimit } from "../../../src/client/mod.ts";
+import { KvorumError, rateLimit } from "../../../src/entries/client.ts";
 import { testOnBoth, until, watched, withClient } from "../../client/recipes/fixture.ts";
 
 testOnBoth("rateLimit() allows exactly its count of concurrent calls", async ({ client }) => {

@@ -1,7 +1,7 @@
 /** The boundaries of a rate limit's window, and the races for its key. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { KvorumError, outcomeUnknown, OutcomeUnknownError } from "../../../src/client/errors.ts";
-import { rateLimit } from "../../../src/client/mod.ts";
+import { rateLimit } from "../../../src/entries/client.ts";
 import { endWindow, markLasting, windowOf } from "../../../src/extras/rate_limits/rate_window.ts";
 import { KV } from "../../../src/proto/kv.ts";
 import { LEASE } from "../../../src/proto/lease.ts";

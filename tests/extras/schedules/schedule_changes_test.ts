@@ -1,6 +1,6 @@
 /** What a schedule runs after downtime, and after its rule has changed. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { KvorumError, schedule } from "../../../src/client/mod.ts";
+import { KvorumError, schedule } from "../../../src/entries/client.ts";
 import { ScheduleRule } from "../../../src/extras/schedules/schedule_rule.ts";
 import { withClient } from "../../client/recipes/fixture.ts";
 import { intercept, puts } from "../../client/recipes/intercept.ts";

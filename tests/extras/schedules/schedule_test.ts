@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { KvorumError, type Run, schedule } from "../../../src/client/mod.ts";
+import { KvorumError, type Run, schedule } from "../../../src/entries/client.ts";
 import { cronTimes } from "../../../src/extras/schedules/cron.ts";
 import { until, withClient } from "../../client/recipes/fixture.ts";
 

@@ -3,7 +3,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import fs from "node:fs";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { InProcessMember, restoreMember } from "../../../src/host/embedded/mod.ts";
-import { openStore, restoreStore, snapshot } from "../../../src/host/serverless/mod.ts";
+import { openStore, restoreStore, snapshot } from "../../../src/entries/serverless.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import { directoryBackups } from "../../../src/server/serve/backups/mod.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";

@@ -10,7 +10,7 @@ import {
   openBrowserReplica,
   Session,
   signOutBrowserReplica,
-} from "../../../src/host/browser/mod.ts";
+} from "../../../src/entries/browser.ts";
 import { get, setMany } from "idb-keyval";
 import { CopyDatabase } from "../../../src/host/browser/copy_database.ts";
 import { openDatabase } from "../../../src/host/browser/databases.ts";

@@ -1,6 +1,6 @@
 /** Which cluster a member with the option `peers` belongs to, in virtual time. */
 import { assert, assertEquals, assertNotEquals, assertStringIncludes } from "@std/assert";
-import * as kvorum from "../../../src/host/embedded/mod.ts";
+import * as kvorum from "../../../src/entries/embedded.ts";
 import { clusterIds, form, read, startAll, test, untilReady, urlsOf } from "./peers_scenario.ts";
 
 const hexOf = ({ member }) => member.status.clusterId.toString(16);

@@ -1,6 +1,6 @@
 /** Moves, removals and restores of embedded clusters, in virtual time. */
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import * as kvorum from "../../../src/host/embedded/mod.ts";
+import * as kvorum from "../../../src/entries/embedded.ts";
 import { form, read, startAll, test, untilReady, urlsOf } from "./peers_scenario.ts";
 
 async function backupOf(client) {

@@ -3,7 +3,7 @@ import { ByteReader } from "../../../src/base/byte_reader.ts";
 import { ByteWriter } from "../../../src/base/byte_writer.ts";
 import { crc32 } from "../../../src/base/crc32.ts";
 import { STORAGE_ID_BYTES, STORAGE_KEY_BYTES } from "../../../src/base/storage_identity.ts";
-import { InProcessMember, memberList } from "../../../src/host/embedded/mod.ts";
+import { InProcessMember, memberList } from "../../../src/entries/embedded.ts";
 import { decodeIdentity } from "../../../src/backend/member/membership/identity.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";

@@ -6,7 +6,7 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
-import * as kvorum from "../../../src/host/embedded/mod.ts";
+import * as kvorum from "../../../src/entries/embedded.ts";
 import {
   clusterIds,
   form,

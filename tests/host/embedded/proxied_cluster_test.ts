@@ -1,6 +1,6 @@
 /** Members on Deno, Node.js and Bun, behind nginx with TLS and a path prefix. */
 import { assertEquals } from "@std/assert";
-import * as kvorum from "../../../src/client/mod.ts";
+import * as kvorum from "../../../src/entries/client.ts";
 import { startNginx } from "../../e2e/nginx.ts";
 import { bun, node, runtimesIgnored } from "../../runtimes/runtimes.ts";
 import { installedPackage } from "../../support/bundle_program.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { alarms, KvorumError, lock, Queue, work } from "../../../src/client/mod.ts";
+import { alarms, KvorumError, lock, Queue, work } from "../../../src/entries/client.ts";
 import { InProcessMember } from "../../../src/host/embedded/mod.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
 import { until } from "../../support/until.ts";

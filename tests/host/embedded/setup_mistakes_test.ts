@@ -1,5 +1,5 @@
 import { assertRejects, assertThrows } from "@std/assert";
-import * as kvorum from "../../../src/host/embedded/mod.ts";
+import * as kvorum from "../../../src/entries/embedded.ts";
 import { openDenoKvLogStore } from "../../../src/storage/deno_kv/mod.ts";
 import { fileLogStore } from "../../../src/storage/file/mod.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { InProcessMember, KvorumError, memberList } from "../../../src/host/embedded/mod.ts";
+import { InProcessMember, KvorumError, memberList } from "../../../src/entries/embedded.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
 import { PortNetwork } from "../../../src/testing/mod.ts";

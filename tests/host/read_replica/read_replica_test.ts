@@ -9,7 +9,7 @@ import {
   type ReadReplicaOptions,
   type ReadReplicaStatus,
   Session,
-} from "../../../src/host/read_replica/mod.ts";
+} from "../../../src/entries/read_replica.ts";
 import { connect } from "../../../src/client/connect.ts";
 import * as ChannelCode from "../../../src/proto/multiplex/channel_code.ts";
 import { channelPair } from "../../../src/net/channel/channel.ts";

@@ -9,7 +9,7 @@ import {
   snapshot,
   StoreDataError,
   type StoreLocation,
-} from "../../../src/host/serverless/mod.ts";
+} from "../../../src/entries/serverless.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
-import { openStore, restoreStore, snapshot } from "../../../src/host/serverless/mod.ts";
+import { openStore, restoreStore, snapshot } from "../../../src/entries/serverless.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
 

@@ -8,7 +8,7 @@ import {
   snapshot,
   StoreDataError,
   Users,
-} from "../../../src/host/serverless/mod.ts";
+} from "../../../src/entries/serverless.ts";
 import { Deployment } from "../../backend/serverless/deployment.ts";
 
 Deno.test("openStore() creates no new store over a log whose snapshot is missing", () =>

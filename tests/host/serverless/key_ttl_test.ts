@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
-import { op, openStore } from "../../../src/host/serverless/mod.ts";
+import { op, openStore } from "../../../src/entries/serverless.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 

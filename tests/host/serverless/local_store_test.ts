@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
-import { lock, openLocalStore, openStore, tryLock } from "../../../src/host/serverless/mod.ts";
+import { lock, openLocalStore, openStore, tryLock } from "../../../src/entries/serverless.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 

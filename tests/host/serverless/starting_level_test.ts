@@ -4,7 +4,7 @@ import { restoreMachine } from "../../../src/host/serverless/backup.ts";
 import { LEVEL, LEVEL_BEFORE } from "../../../src/base/level.ts";
 import { callKeys } from "../../../src/client/kv/extended_txn.ts";
 import { Machine } from "../../../src/core/state_machine/machine.ts";
-import * as serverless from "../../../src/host/serverless/mod.ts";
+import * as serverless from "../../../src/entries/serverless.ts";
 import { KEYS } from "../../../src/proto/keys.ts";
 import { Deployment } from "../../backend/serverless/deployment.ts";
 import { createOlderStore } from "../../backend/serverless/older_store.ts";

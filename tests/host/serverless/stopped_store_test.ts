@@ -1,6 +1,6 @@
 import { assertEquals, assertInstanceOf, assertRejects, assertStringIncludes } from "@std/assert";
 import { openKv } from "../../../src/extras/deno_kv/mod.ts";
-import * as kvorum from "../../../src/host/serverless/mod.ts";
+import * as kvorum from "../../../src/entries/serverless.ts";
 import { MemoryDatabase } from "../../backend/serverless/memory_database.ts";
 import { until } from "../../support/until.ts";
 

@@ -17,7 +17,7 @@ import {
   Users,
   type Watch,
   work,
-} from "../../../src/client/mod.ts";
+} from "../../../src/entries/client.ts";
 import { TEXT_PONG } from "../../../src/net/channel/channel.ts";
 import { runtimesIgnored as ignore } from "../../runtimes/runtimes.ts";
 import { sleep } from "../../support/sleep.ts";

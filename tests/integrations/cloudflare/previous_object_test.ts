@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { connect, KvorumError, PriorityQueue } from "../../../src/client/mod.ts";
+import { connect, KvorumError, PriorityQueue } from "../../../src/entries/client.ts";
 import { runtimesIgnored } from "../../runtimes/runtimes.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { until } from "../../support/until.ts";

@@ -9,7 +9,7 @@ import {
   openStore,
   restoreStore,
   snapshot,
-} from "../../../src/host/serverless/mod.ts";
+} from "../../../src/entries/serverless.ts";
 import { create, encodeToBytes } from "../../../src/proto/codec.ts";
 import { SnapshotReadOutput } from "../../../src/proto/kv_connect.ts";
 import { verifyCopy } from "../../../src/server/cli/kv_copy/verify_copy.ts";

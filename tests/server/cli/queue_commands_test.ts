@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
-import { connect, NonRetryableError, Queue, work } from "../../../src/client/mod.ts";
+import { connect, NonRetryableError, Queue, work } from "../../../src/entries/client.ts";
 import { openStore } from "../../../src/host/serverless/store.ts";
 import { raiseTo6 } from "../../api/services/job_calls.ts";
 import { take } from "../../extras/jobs/job_fixture.ts";

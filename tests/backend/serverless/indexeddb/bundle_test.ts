@@ -15,7 +15,7 @@ async function hasTree(entry: string): Promise<boolean> {
 Deno.test("a page with an IndexedDB store does not bundle the B+tree", async () => {
   assertEquals(
     {
-      store: await hasTree("src/host/serverless/mod.ts"),
+      store: await hasTree("src/entries/serverless.ts"),
       adapter: await hasTree("src/backend/serverless/adapters/indexeddb/mod.ts"),
       pagedEngine: await hasTree("src/backend/serverless/paged/paged_loader.ts"),
     },

@@ -1,6 +1,6 @@
 /** The work of a paged store's entries, and of opening it after them. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { defragment, type KvorumClient } from "../../../../src/host/serverless/mod.ts";
+import { defragment, type KvorumClient } from "../../../../src/entries/serverless.ts";
 import { keyOf, type PagedObject, putHundred, testObject } from "./paged_object.ts";
 
 const MIB = 1_048_576;

@@ -9,7 +9,7 @@ import { settingsOf } from "../../../../src/backend/serverless/options.ts";
 import { SharedLog } from "../../../../src/backend/serverless/shared_log.ts";
 import { openKv } from "../../../../src/extras/deno_kv/mod.ts";
 import { rangeRequest } from "../../../../src/client/kv/operation.ts";
-import * as kvorum from "../../../../src/host/serverless/mod.ts";
+import * as kvorum from "../../../../src/entries/serverless.ts";
 import { CliRunner } from "../../../server/cli/fake_terminal.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 

@@ -8,7 +8,7 @@ import {
   type KvorumClient,
   listChanges,
   snapshot,
-} from "../../../../src/host/serverless/mod.ts";
+} from "../../../../src/entries/serverless.ts";
 import { keyOf, type PagedObject, putHundred, testObject } from "./paged_object.ts";
 
 const ALL = { prefix: "key/" };

@@ -4,7 +4,7 @@ import {
   saveCheckpoint,
 } from "../../../../src/backend/serverless/snapshots/snapshots.ts";
 import { SeededPrng } from "../../../../src/base/prng.ts";
-import { defragment, StoreDataError } from "../../../../src/host/serverless/mod.ts";
+import { defragment, StoreDataError } from "../../../../src/entries/serverless.ts";
 import { putHundred, testObject } from "./paged_object.ts";
 
 testObject("a corrupt checkpoint that looks like a snapshot costs no page", async (it) => {

@@ -7,7 +7,7 @@ import {
   op,
   openStore,
   type StoreOptions,
-} from "../../../../src/host/serverless/mod.ts";
+} from "../../../../src/entries/serverless.ts";
 import { SimClock } from "../../../../src/testing/simulator/sim_clock.ts";
 import { Deployment } from "../deployment.ts";
 import { SimStorage } from "./sim_storage.ts";

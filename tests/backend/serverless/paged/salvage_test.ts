@@ -21,7 +21,7 @@ import {
   restoreStore,
   salvageStore,
   StoreDataError,
-} from "../../../../src/host/serverless/mod.ts";
+} from "../../../../src/entries/serverless.ts";
 import { CliRunner } from "../../../server/cli/fake_terminal.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 import { lacksSymlinks } from "../../../support/system.ts";

@@ -7,7 +7,7 @@ import {
   openStore,
   type Store,
   type StoreOptions,
-} from "../../../../src/host/serverless/mod.ts";
+} from "../../../../src/entries/serverless.ts";
 import { SimClock } from "../../../../src/testing/simulator/sim_clock.ts";
 import type { World } from "../../../../src/testing/simulator/world.ts";
 import type { Findings } from "../../../chaos/environment.ts";

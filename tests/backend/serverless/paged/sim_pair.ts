@@ -7,7 +7,7 @@ import {
   type KvorumClient,
   KvorumError,
   OutcomeUnknownError,
-} from "../../../../src/host/serverless/mod.ts";
+} from "../../../../src/entries/serverless.ts";
 import { Crash, type SimHost } from "./sim_host.ts";
 
 /** A request, which is sent to each of the two stores. */

@@ -1,7 +1,7 @@
 /** Random requests for a {@linkcode SimPair}. */
 import { assert } from "@std/assert";
 import type { Prng } from "../../../../src/base/prng.ts";
-import { compare, defragment, op } from "../../../../src/host/serverless/mod.ts";
+import { compare, defragment, op } from "../../../../src/entries/serverless.ts";
 import { LEASE } from "../../../../src/proto/lease.ts";
 import { revisionOf, type SimPair } from "./sim_pair.ts";
 

@@ -15,7 +15,7 @@
  *   and the check that history stays, on full storage. The manual allows both.
  */
 import { assert, assertEquals } from "@std/assert";
-import { defragment, status } from "../../../../src/host/serverless/mod.ts";
+import { defragment, status } from "../../../../src/entries/serverless.ts";
 import { PLATFORM_CLOCK } from "../../../../src/platform/clock.ts";
 import { Findings } from "../../../chaos/environment.ts";
 import { outcomeOf, type Simulator } from "../../../sweep/simulator.ts";

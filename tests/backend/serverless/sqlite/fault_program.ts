@@ -4,7 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import { setTimeout } from "node:timers/promises";
 import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/file_driver.ts";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
-import { defragment, type KvorumClient, openStore } from "../../../../src/host/serverless/mod.ts";
+import { defragment, type KvorumClient, openStore } from "../../../../src/entries/serverless.ts";
 
 const [mode, path] = process.argv.slice(2);
 if (mode === "crash") {

@@ -5,7 +5,7 @@
 import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
-import { defragment, openStore } from "../../../../src/host/serverless/mod.ts";
+import { defragment, openStore } from "../../../../src/entries/serverless.ts";
 
 const [path, countMax] = [process.argv[2], Number(process.argv[3])];
 const open = () =>

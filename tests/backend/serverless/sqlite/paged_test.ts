@@ -24,7 +24,7 @@ import {
   StoreDataError,
   type StoreOptions,
   streamRange,
-} from "../../../../src/host/serverless/mod.ts";
+} from "../../../../src/entries/serverless.ts";
 import { PLATFORM_CLOCK } from "../../../../src/platform/clock.ts";
 import { LEVEL } from "../../../../src/base/level.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";

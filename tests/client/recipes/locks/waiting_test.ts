@@ -9,7 +9,7 @@ import {
   schedule,
   semaphore,
   Session,
-} from "../../../../src/client/mod.ts";
+} from "../../../../src/entries/client.ts";
 import { KV } from "../../../../src/proto/kv.ts";
 import { countBelow, until, withClient } from "../fixture.ts";
 import { intercept } from "../intercept.ts";

@@ -8,7 +8,7 @@ import {
   namespaced,
   Queue,
   Session,
-} from "../../../../src/client/mod.ts";
+} from "../../../../src/entries/client.ts";
 import { aborted } from "../../../../src/client/recipes/wait.ts";
 import { countBelow, until, withClient } from "../fixture.ts";
 

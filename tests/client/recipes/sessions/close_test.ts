@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { lead, lock, Queue, schedule, semaphore, work } from "../../../../src/client/mod.ts";
+import { lead, lock, Queue, schedule, semaphore, work } from "../../../../src/entries/client.ts";
 import { countBelow, until, watched, withClient } from "../fixture.ts";
 
 /** Each runs a function while holding the name `x`. */

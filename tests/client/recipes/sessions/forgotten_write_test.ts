@@ -1,7 +1,7 @@
 /** Recipes that run until they are stopped, when the cluster forgets the result of a retry. */
 import { assertEquals } from "@std/assert";
 import { outcomeUnknown } from "../../../../src/client/errors.ts";
-import { KvorumError, lead, Queue, schedule, work } from "../../../../src/client/mod.ts";
+import { KvorumError, lead, Queue, schedule, work } from "../../../../src/entries/client.ts";
 import { aborted } from "../../../../src/client/recipes/wait.ts";
 import { until, watched, withClient } from "../fixture.ts";
 

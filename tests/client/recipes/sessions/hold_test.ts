@@ -10,7 +10,7 @@ import {
   Session,
   SessionLostError,
   tryLock,
-} from "../../../../src/client/mod.ts";
+} from "../../../../src/entries/client.ts";
 import { callHandler, isTransient } from "../../../../src/client/recipes/sessions/hold.ts";
 import { isQueueEntry } from "../../../../src/client/recipes/locks/queue_reads.ts";
 import { leaseAgeMs, serverWallMs } from "../../../../src/client/recipes/server_clock.ts";

@@ -10,7 +10,7 @@ import {
   semaphore,
   transact,
   tryLock,
-} from "../../../../src/client/mod.ts";
+} from "../../../../src/entries/client.ts";
 import { countBelow, turn, until, withClient } from "../fixture.ts";
 
 /** Routes a client's calls through `intercept`, which gets the method's name and sends the call. */

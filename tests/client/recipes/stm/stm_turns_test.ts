@@ -1,6 +1,6 @@
 /** How the `transact` calls of one client take turns, and what they repeat. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { Queue, transact } from "../../../../src/client/mod.ts";
+import { Queue, transact } from "../../../../src/entries/client.ts";
 import { Turn } from "../../../../src/client/recipes/stm/stm_turns.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 import { turn, watched, withClient } from "../fixture.ts";

@@ -40,7 +40,7 @@ import {
   PriorityQueue,
   Queue,
   work,
-} from "../../../../src/client/mod.ts";
+} from "../../../../src/entries/client.ts";
 import { outcomeUnknown } from "../../../../src/client/errors.ts";
 import { JobKeys } from "../../../../src/extras/jobs/layout/keys.ts";
 import { JOBS } from "../../../../src/proto/jobs.ts";

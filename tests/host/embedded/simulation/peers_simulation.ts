@@ -12,7 +12,7 @@
  * - Wrong options and a `peers` function: `peers_test.ts` checks each on these programs.
  */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { forceNewCluster, KvorumError, readLastEntry } from "../../../../src/host/embedded/mod.ts";
+import { forceNewCluster, KvorumError, readLastEntry } from "../../../../src/entries/embedded.ts";
 import { Findings } from "../../../chaos/environment.ts";
 import { outcomeOf, type Simulator } from "../../../sweep/simulator.ts";
 import { type Program, Programs } from "./programs.ts";

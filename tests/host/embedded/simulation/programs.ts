@@ -8,7 +8,7 @@ import {
   type KvorumClient,
   type LogStore,
   memberList,
-} from "../../../../src/host/embedded/mod.ts";
+} from "../../../../src/entries/embedded.ts";
 import { PeerSecret } from "../../../../src/host/membership/peer_secret.ts";
 import { canonicalUrl } from "../../../../src/host/membership/peer_urls.ts";
 import type { MemoryDisk } from "../../../../src/storage/memory/memory_disk.ts";

@@ -14,7 +14,7 @@ import {
   restoreMember,
   snapshot,
   tryLock,
-} from "../../../../src/host/embedded/mod.ts";
+} from "../../../../src/entries/embedded.ts";
 import type { SimulatedLink } from "../../../../src/testing/simulated_link.ts";
 import type { SimClock } from "../../../../src/testing/simulator/sim_clock.ts";
 import { Findings } from "../../../chaos/environment.ts";

@@ -1,6 +1,6 @@
 /** What a Durable Object runs from its alarm. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { connect, Queue } from "../../../../src/client/mod.ts";
+import { connect, Queue } from "../../../../src/entries/client.ts";
 import { runtimesIgnored as ignore } from "../../../runtimes/runtimes.ts";
 import { bundleProgram } from "../../../support/bundle_program.ts";
 import { until } from "../../../support/until.ts";

@@ -1,6 +1,6 @@
 /** When a queue or a schedule is due, which decides whether a hibernating object wakes for it. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { lock, Queue } from "../../../../src/client/mod.ts";
+import { lock, Queue } from "../../../../src/entries/client.ts";
 import { JobKeys } from "../../../../src/extras/jobs/layout/keys.ts";
 import { Budget } from "../../../../src/integrations/cloudflare/alarm/budget.ts";
 import { QueueTask } from "../../../../src/integrations/cloudflare/alarm/queue_task.ts";

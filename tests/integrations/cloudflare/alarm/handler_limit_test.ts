@@ -1,6 +1,6 @@
 /** A handler that runs from the alarm has a time limit. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { Queue } from "../../../../src/client/mod.ts";
+import { Queue } from "../../../../src/entries/client.ts";
 import { aborted } from "../../../../src/client/recipes/wait.ts";
 import { Budget, unlessHung } from "../../../../src/integrations/cloudflare/alarm/budget.ts";
 import { QueueTask } from "../../../../src/integrations/cloudflare/alarm/queue_task.ts";

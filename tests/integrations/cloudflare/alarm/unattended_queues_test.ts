@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { PriorityQueue, Queue } from "../../../../src/client/mod.ts";
+import { PriorityQueue, Queue } from "../../../../src/entries/client.ts";
 import { JobKeys } from "../../../../src/extras/jobs/layout/keys.ts";
 import { UnattendedQueues } from "../../../../src/integrations/cloudflare/alarm/unattended_queues.ts";
 import { withClient } from "../../../client/recipes/fixture.ts";

@@ -1,0 +1,7 @@
+/**
+ * An in-memory cluster, network fault injection and a simulator, for testing applications.
+ *
+ * @module
+ */
+export * from "./embedded.ts";
+export * from "../testing/mod.ts";
