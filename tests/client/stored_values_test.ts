@@ -36,6 +36,33 @@ testOnBoth("the bytes of every result convert to their text", async ({ client })
   assertEquals(jobs, ["item", "record"]);
 });
 
+Deno.test("binary values convert to different texts, and valid UTF-8 to its own", () =>
+  withClient(async ({ client }) => {
+    const textsOf = async (value) => {
+      await client.put("k", value);
+      const kv = await client.get("k");
+      return { ofBytes: `${kv.value}`, ofKey: `${kv}`, text: kv.text() };
+    };
+    for (const byte of [200, 201]) {
+      assertEquals(await textsOf(Uint8Array.of(0, byte)), {
+        ofBytes: `0,${byte}`,
+        ofKey: `0,${byte}`,
+        text: "\0\uFFFD",
+      });
+    }
+    const text = "é\uFFFD";
+    assertEquals(await textsOf(text), { ofBytes: text, ofKey: text, text });
+  }));
+
+Deno.test("a JSON value's toJSON runs once, also that of an error", () =>
+  withClient(async ({ client }) => {
+    let callCount = 0;
+    const failure = Object.assign(new Error("no"), { toJSON: () => ({ call: ++callCount }) });
+    await K.typed(client).put("k", { failure, none: null });
+    assertEquals((await K.typed(client).get("k")).value, { failure: { call: 1 }, none: null });
+    assertEquals(callCount, 1);
+  }));
+
 Deno.test("typed values, jobs and metadata refuse what JSON would change", () =>
   withClient(async ({ client }) => {
     const writes = [
@@ -51,6 +78,7 @@ Deno.test("typed values, jobs and metadata refuse what JSON would change", () =>
       [{ hash: new Uint8Array() }, "bytes"],
       [[Buffer.from("a")], "bytes"],
       [{ toJSON: () => -Infinity }, "-Infinity"],
+      [{ failure: Object.assign(new Error("lost"), { code: 1 }) }, "drops its message"],
     ];
     for (const write of writes) {
       for (const [value, cause] of cases) await assertRejects(() => write(value), TypeError, cause);

@@ -1,9 +1,8 @@
-import { equalBytes } from "../../base/bytes.ts";
-import { decodeUtf8, encodeUtf8 } from "../../base/utf8.ts";
+import { decodeUtf8 } from "../../base/utf8.ts";
 import type { KeyValue as WireKeyValue } from "../../proto/kv.ts";
 import { toText } from "../data.ts";
 import type { Jsonified } from "../json.ts";
-import { withText } from "./text_bytes.ts";
+import { isUtf8, withText } from "./text_bytes.ts";
 
 /** The method that `console.log` calls in Deno, Node and Bun. */
 const INSPECT: unique symbol = Symbol.for("nodejs.util.inspect.custom") as never;
@@ -28,7 +27,8 @@ const INSPECT: unique symbol = Symbol.for("nodejs.util.inspect.custom") as never
 export class KeyValue {
   /**
    * For the key as a string, use {@linkcode KeyValue.name}. This holds the key's bytes, and like
-   * `value` is a view of a shared buffer. Both convert to their text, as in a template string.
+   * `value` is a view of a shared buffer. Both convert to their text, as in a template string,
+   * if they are valid UTF-8.
    */
   readonly key: Uint8Array;
   /**
@@ -71,9 +71,9 @@ export class KeyValue {
     return toText(this.value);
   }
 
-  /** Returns {@linkcode KeyValue.text}, for use in template strings. */
+  /** The value's text, for use in template strings. Other bytes than UTF-8 appear as numbers. */
   toString(): string {
-    return this.text();
+    return this.value.toString();
   }
 
   /** Returns the fields as strings and numbers, for `JSON.stringify`. */
@@ -107,7 +107,7 @@ export function optionalKeyValue(kv: WireKeyValue | undefined): KeyValue | null 
  * 0x80 becomes the lone surrogate U+DC00 + byte, which no decoded text contains. Ref: PEP 383.
  */
 export function distinctName({ key, name }: Pick<KeyValue, "key" | "name">): string {
-  if (!name.includes("\uFFFD") || equalBytes(encodeUtf8(name), key)) return name;
+  if (isUtf8(key, name)) return name;
   return Array.from(key, (byte) => String.fromCharCode(byte < 0x80 ? byte : 0xdc00 + byte)).join(
     "",
   );
