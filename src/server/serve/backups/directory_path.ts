@@ -6,6 +6,7 @@ const MISTAKES: readonly (readonly [pattern: RegExp, cause: string])[] = [
   [/^\s|\s$/, "begins or ends with white space: remove that"],
   [/^~/, "begins with a tilde, which only a shell expands: write the whole path"],
   [/^(\$[\w{(]|%\w+%)/, "begins with a variable that was not expanded: write its value"],
+  [/^undefined(?:[/\\]|$)/, 'begins with "undefined", as from an unset variable: set that'],
   // A single letter is the drive of a Windows path.
   [/^[^/\\]{2,}:/, "resembles a URL or a path on another machine: use a bucket, or a mounted disk"],
 ];

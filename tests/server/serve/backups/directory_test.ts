@@ -33,6 +33,7 @@ Deno.test("a destination that only resembles a directory takes no backup, but ca
       [" s3://bucket/prod", "white space"],
       ["/var/backups\r", "white space"],
       ["~/backups", "tilde"],
+      ["undefined/kvorum", "unset variable"],
       ["${HOME}/backups", "variable"],
       ["%APPDATA%\\backups", "variable"],
       ["ann@host:/backups", "another machine"],
