@@ -87,7 +87,8 @@ Deno.test("Writes over the quota raise the alarm once, except one that alone exc
 Deno.test("Maintenance responds over JSON in etcd's format", async () => {
   const { member, kv } = setUp();
   await kv.put(put("k", 10), ANONYMOUS_CONTEXT);
-  assertEquals(await call(member, "/v3/maintenance/defragment"), "{}");
+  const { header } = JSON.parse(await call(member, "/v3/maintenance/defragment"));
+  assertEquals([header.leader_id, header.revision], [`${member.leader}`, undefined]);
   const hashKv = JSON.parse(await call(member, "/v3/maintenance/hashkv"));
   assertEquals([hashKv.compact_revision, hashKv.hash_revision], ["-1", "2"]);
   assertEquals(typeof hashKv.hash, "number");
@@ -146,7 +147,8 @@ Deno.test("MaintenanceService.snapshot() streams the state at its first message,
   const messages = maintenance.snapshot({}, ANONYMOUS_CONTEXT);
   const blobs: Uint8Array[] = [];
   const remaining: number[] = [];
-  for await (const { blob, remainingBytes } of messages) {
+  for await (const { header, blob, remainingBytes } of messages) {
+    assertEquals(header.leaderId, member.leader);
     blobs.push(blob);
     remaining.push(remainingBytes);
     await kv.put(put("later", 10), ANONYMOUS_CONTEXT);
