@@ -6,7 +6,7 @@ import { cpuMs } from "./cost.ts";
 import { serveScenarios } from "./job_load.ts";
 
 // Not in the import map: only this benchmark needs them.
-const [BULLMQ, IOREDIS] = ["npm:bullmq@6.9.14", "npm:ioredis@5"];
+const [BULLMQ, IOREDIS] = ["npm:bullmq@6.9.14", "npm:ioredis@6.2.0"];
 
 const [port] = Deno.args;
 const { Redis } = await import(IOREDIS);

@@ -14,7 +14,7 @@ const PACKAGES = {
   "svelte": ["5.66.0"],
   "vite-plugin-pwa": ["2.0.0", "vite@8.4.6"],
   "vue": ["3.5.49"],
-  "zod": ["4.7.3"],
+  "zod": ["4.7.4"],
 };
 
 /** Returns a new directory in which the tarball and these packages are installed. */

@@ -16,7 +16,7 @@ export const OFFLINE: Readonly<Record<string, string>> = {
 
 /** Runs `wrangler dev` on a project, with new storage, until the result is disposed. */
 export async function wranglerDev(project: string): Promise<AsyncDisposable & { url: string }> {
-  const wrangler = await npmProgram("wrangler", "4.178.0", "bin/wrangler.js");
+  const wrangler = await npmProgram("wrangler", "4.180.0", "bin/wrangler.js");
   const [port, inspectorPort] = freePorts(2);
   const home = tempDirectory();
   const child = new Deno.Command(await node(), {

@@ -22,7 +22,7 @@ Deno.test(
       );
     }
     await Deno.writeTextFile(`${directory}/package.json`, '{ "type": "module" }');
-    const wrangler = await npmPackage("wrangler", "4.178.0");
+    const wrangler = await npmPackage("wrangler", "4.180.0");
     const output = await run(await node(), ["miniflare_program.js", wrangler], { cwd: directory });
     assertEquals(output.trim(), "value");
   },
