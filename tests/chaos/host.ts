@@ -6,9 +6,6 @@ import type { ProgramName } from "../support/programs.ts";
 import type { Stall } from "../support/tcp_proxy.ts";
 import type { Environment, Findings } from "./environment.ts";
 
-/** A new store starts at level 7, unless its program finds this variable. */
-export const LEVEL_VARIABLE = "ETCD_FEATURE_LEVEL";
-
 /** The faults that only a browser has, with their headings in the manual. */
 export const PAGE_FAULTS = {
   /**

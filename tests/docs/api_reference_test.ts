@@ -8,7 +8,7 @@ import {
   withPageLinks,
 } from "../../tools/docs/api_index.ts";
 import { apiPages } from "../../tools/docs/api_reference.ts";
-import { exportList, readEntryPoints } from "../../tools/docs/exports.ts";
+import { readEntryPoints } from "../../tools/docs/exports.ts";
 import { linksIn } from "../../tools/docs/links.ts";
 import { oneLine, signatureAt } from "../../tools/docs/signature.ts";
 import { pagesOf } from "./examples.ts";
@@ -56,16 +56,6 @@ Deno.test("the API reference lists each function once, and no type or deprecated
   const index = Deno.readTextFileSync(`${ROOT}/docs/reference/api.md`);
   const paths = listedPages(index, PAGES).map(({ path }) => path);
   assertEquals(["./jobs", "./client", "./replica"].filter((it) => paths.includes(it)), ["./jobs"]);
-});
-
-Deno.test("the committed list of exports is current", () => {
-  const path = `${ROOT}/tests/docs/exports.txt`;
-  if (Deno.env.has("KVORUM_REWRITE_DOCS")) Deno.writeTextFileSync(path, exportList(ENTRY_POINTS));
-  assertEquals(
-    Deno.readTextFileSync(path).replaceAll("\r\n", "\n"),
-    exportList(ENTRY_POINTS),
-    "An export stays for good. If you mean it, run: deno task docs:rewrite",
-  );
 });
 
 Deno.test("no doc comment of an export shows a raw tag", () => {

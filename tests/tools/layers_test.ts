@@ -29,7 +29,8 @@ Deno.test("checkLayers() accepts the imports that the table allows", async () =>
     "src/backend/member/a.ts":
       `import "../../net/peer/peer_transport.ts"; import "../../storage/log_store.ts";`,
     "src/client/a.ts": value,
-    "mod.ts": `export * from "./src/client/a.ts";`,
+    "src/entries/client.ts": `export * from "../client/a.ts";`,
+    "mod.ts": `export * from "./src/entries/client.ts";`,
     "demo/a.ts": `import "../mod.ts"; import "./b.ts";`,
     "demo/b.ts": value,
   });

@@ -19,8 +19,8 @@ const CHECKS = [
   ["docs", "publish", "browser bundle", "script sizes"],
 ];
 
-/** The runs of the contract that only repeat a host, in another engine or at an older level. */
-const REPEATED_HOST = /firefox|webkit|--level/;
+/** The runs of the contract that only repeat a host, in another browser engine. */
+const REPEATED_HOST = /firefox|webkit/;
 
 /** Every title contains the empty string. */
 const WHOLE = [""];
@@ -43,6 +43,10 @@ const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
   "integrations/cloudflare/previous_object": WHOLE,
   "upgrade/stored_members": WHOLE,
   "upgrade/stored_serverless": WHOLE,
+
+  // The public API
+  "package/api_report": WHOLE,
+  "package/types": WHOLE,
 
   // Runtimes
   "package/runtimes": WHOLE,

@@ -97,13 +97,3 @@ export async function readEntryPoints(root: string): Promise<EntryPoint[]> {
 export function keyOf({ filename, byteIndex }: Documented["location"]): string {
   return `${filename}:${byteIndex}`;
 }
-
-/** Every exported name on a line of its own, with the entry points that export it. */
-export function exportList(entryPoints: readonly EntryPoint[]): string {
-  const pairs = entryPoints.flatMap(({ specifier, exports }) =>
-    exports.map(({ name }) => ({ name, path: specifier.replace(/^@[^/]+\/[^/]+/, ".") }))
-  );
-  const lines = [...Map.groupBy(pairs, ({ name }) => name)]
-    .map(([name, own]) => `${name}: ${own.map(({ path }) => path).sort().join(" ")}\n`);
-  return lines.sort().join("");
-}

@@ -53,7 +53,7 @@ export type Relation = "==" | "!=" | "<" | ">";
 export interface Comparison {
   /**
    * The comparison as it is sent.
-   * @internal
+   * @ignore
    */
   readonly wire: WireCompare;
 }
@@ -130,12 +130,12 @@ export const compare: Comparisons = {
 export interface Operation<R> {
   /**
    * The operation as it is sent.
-   * @internal
+   * @ignore
    */
   readonly wire: ExtendedOp;
   /**
    * Converts the operation's response.
-   * @internal
+   * @ignore
    */
   readonly toResult: (response: ExtendedResponseOp) => R;
 }
