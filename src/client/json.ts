@@ -83,8 +83,8 @@ function rejectChanged(this: Fields, name: string, value: unknown): unknown {
   }
   if (value instanceof Error) {
     throw new TypeError(
-      "Cannot store an Error as JSON, which drops its message: pass the fields that you need, " +
-        "as in { message: error.message }",
+      "Cannot store a value of type Error, because JSON drops its message: pass the fields that " +
+        "you need, as in { message: error.message }",
     );
   }
   if (!isBuiltIn(value) || Object.keys(value).length > 0) return value;

@@ -98,7 +98,7 @@ Deno.test("Maintenance responds over JSON in etcd's format", async () => {
   assertEquals(future.message, "etcdserver: mvcc: required revision is a future revision");
   const self = `${member.status().memberId}`;
   const transfer = "/v3/maintenance/transfer-leadership";
-  assertEquals(await call(member, transfer, { targetID: self }), "{}");
+  assertEquals(JSON.parse(await call(member, transfer, { targetID: self })), { header });
   const bad = JSON.parse(await call(member, transfer, { targetID: "7" }));
   assertEquals(bad.message, "etcdserver: bad leader transferee");
   const raised = await call(member, "/v3/maintenance/alarm", {
