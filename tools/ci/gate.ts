@@ -48,6 +48,9 @@ const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
   "package/api_report": WHOLE,
   "package/types": WHOLE,
 
+  // Access
+  "e2e/open_access": WHOLE,
+
   // Runtimes
   "package/runtimes": WHOLE,
   "runtimes/dead_connections": WHOLE,
