@@ -37,7 +37,9 @@ const CONFIG = {
   },
 };
 
-/** Each export and each type that it refers to. Each entry point is a namespace that lists names. */
+/**
+ * Each export and each type that it refers to. Each entry point is a namespace that lists names.
+ */
 async function typesReport(): Promise<string> {
   const cwd = await typedProject();
   const namespaces = Object.keys(denoJson.exports).filter((path) => !(path in NOT_ON_NPM))

@@ -1,4 +1,6 @@
-/** Has more live views and waits than Node.js allows listeners by default, and prints the warnings. */
+/**
+ * Has more live views and waits than Node.js allows listeners by default, and prints the warnings.
+ */
 import process from "node:process";
 import { Live } from "../../src/client/mod.ts";
 import { TestCluster } from "../../src/testing/mod.ts";
