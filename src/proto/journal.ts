@@ -87,6 +87,16 @@ export const JournalChange = /* @__PURE__ */ defineMessage(() => ({
 }));
 export type JournalChange = MessageOf<typeof JournalChange>;
 
+/** A restore from a backup. The changes between the backup and the restore are lost. */
+export const JournalRestore = /* @__PURE__ */ defineMessage(() => ({
+  /** The restored store's first revision. */
+  revision: int64(1),
+  backupRevision: int64(2),
+  /** Milliseconds since 1970; zero if the time is unknown. */
+  atMs: int64(3),
+}));
+export type JournalRestore = MessageOf<typeof JournalRestore>;
+
 /** Lists the changes of a range, newest first. */
 export const ChangesRequest = /* @__PURE__ */ defineMessage(() => ({
   key: bytes(1),
@@ -106,6 +116,8 @@ export const ChangesResponse = /* @__PURE__ */ defineMessage(() => ({
   reach: message(2, () => JournalReach),
   changes: repeated(message(3, () => JournalChange)),
   more: bool(4),
+  /** The restores among the revisions of this page, newest first. */
+  restores: repeated(message(5, () => JournalRestore)),
 }));
 export type ChangesResponse = MessageOf<typeof ChangesResponse>;
 
@@ -138,12 +150,22 @@ export const PastResponse = /* @__PURE__ */ defineMessage(() => ({
   isComplete: bool(4),
   /** In key order. */
   changes: repeated(message(5, () => PastKey)),
+  /** Whether a restore has lost the state at that time. */
+  isLost: bool(6),
+  /** The journal's budget, or zero. A revert needs both limits to tell whether it can be undone. */
+  budgetBytes: int64(7),
+  /** The size of the largest request that the server accepts. */
+  requestBytesMax: int64(8),
 }));
 export type PastResponse = MessageOf<typeof PastResponse>;
 
 /** The Journal service. */
 export const JOURNAL = /* @__PURE__ */ service("kvorum.Journal", "/v3/journal", () => ({
-  Keep: unary(150, "keep", KeepRequest, KeepResponse, { ...ADMIN, keys: "relative" }),
+  Keep: unary(150, "keep", KeepRequest, KeepResponse, {
+    ...ADMIN,
+    keys: "relative",
+    isPrefix: true,
+  }),
   List: unary(151, "list", Empty, JournalsResponse, { ...STATUS, keys: "absolute" }),
   Changes: unary(152, "changes", ChangesRequest, ChangesResponse, KEY_READ),
   Past: unary(153, "past", PastRequest, PastResponse, KEY_READ),

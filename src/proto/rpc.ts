@@ -46,6 +46,8 @@ export interface RpcFacts<Q = never> {
    * - "all" names none, but covers every key or lease; "none" names none.
    */
   readonly keys: "relative" | "absolute" | "database" | "all" | "none";
+  /** Whether the request's key is a prefix. In a namespace, it may then be empty. */
+  readonly isPrefix?: boolean;
   /**
    * The operation of a transaction that has the same request and result as this write. Without it
    * the written keys are unknown: a read replica assumes any key, and a leasing client refuses

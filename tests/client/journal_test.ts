@@ -1,6 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import {
   authEnable,
+  eraseJournal,
   issueToken,
   keepChanges,
   keyHistory,
@@ -67,11 +68,11 @@ Deno.test("listChanges() ends a page with a whole revision, and reads more than 
     assertEquals([changes[0].before?.value[0], changes[0].after?.value[0]], [2, 3]);
   }));
 
-Deno.test("keepChanges() keeps the changes when it is called again, and erases them with 0", () =>
+Deno.test("keepChanges() keeps the changes when it is called again, until eraseJournal()", () =>
   withClient(async ({ client, member }) => {
-    assertEquals(await keepChanges(client, "f/", { bytes: 0 }), { existed: false });
+    assertEquals(await eraseJournal(client, "f/"), { existed: false });
     await assertRejects(() => listChanges(client, FLAGS), KvorumError, "no journal covers");
-    for (const bytes of [1, -1, "0", null, NaN, Infinity]) {
+    for (const bytes of [0, 1, -1, "0", null, NaN, Infinity]) {
       await assertRejects(() => keepChanges(client, "f/", { bytes }), TypeError, "Invalid bytes");
     }
     await assertRejects(() => keepChanges(client, ""), TypeError, "empty");
@@ -86,13 +87,29 @@ Deno.test("keepChanges() keeps the changes when it is called again, and erases t
         existed: true,
       }, 2],
     );
-    await keepChanges(client, "f/", { bytes: 0 });
+    await eraseJournal(client, "f/");
     assertEquals(
       new TextDecoder().decode(member.machine.snapshot().header).includes("secret"),
       false,
     );
     await keepChanges(client, "f/");
     assertEquals(await rowsOf(client), []);
+  }));
+
+Deno.test("a client of namespaced() keeps and erases the journal of its whole namespace", () =>
+  withClient(async ({ client: root }) => {
+    const [client, all] = [namespaced(root, "app/"), { all: true }];
+    for (const call of [keepChanges, eraseJournal]) {
+      await assertRejects(() => call(client, ""), TypeError, "{ all: true }");
+      await assertRejects(() => call(root, all), TypeError, "namespaced");
+    }
+    await keepChanges(client, all);
+    const { revision } = await client.put("a", "1");
+    assertEquals((await rowsOf(root, { prefix: "app/" })).map(({ name }) => name), ["app/a"]);
+    await root.compact(revision);
+    assertEquals((await revert(client, all, { to: revision - 1 })).deleted.length, 1);
+    assertEquals(await eraseJournal(client, all), { existed: true });
+    await assertRejects(() => listChanges(client, all), KvorumError, "no journal covers");
   }));
 
 Deno.test("keyHistory() has times, and reaches as far back as the journal is complete", () =>

@@ -1,14 +1,19 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { listChanges } from "../../src/client/journal/list_changes.ts";
 import {
+  alarms,
   CompactedError,
+  disarm,
   keepChanges,
   KvorumError,
+  Lock,
   namespaced,
   op,
   revert,
 } from "../../src/client/mod.ts";
 import { revertAsShown } from "../../src/client/revert/revert.ts";
+import { undoWarnings } from "../../src/client/revert/undo.ts";
+import { countToSkip } from "../../src/core/mvcc/skipped_revisions.ts";
 import { KEYS } from "../../src/proto/keys.ts";
 import { KV } from "../../src/proto/kv.ts";
 import { LocalMember } from "../support/local_member.ts";
@@ -76,25 +81,134 @@ for (const [name, connect] of Object.entries(everyTransport)) {
   });
 }
 
-Deno.test("revert() skips the keys that have or had a lease, by the history and by a journal", () =>
+Deno.test("revert() names the keys that have or had a lease, and skips them only by choice", () =>
   withClient(async ({ client }) => {
     await keepChanges(client, "f/");
     const { id: lease } = await client.leases.grant(60);
     await client.put("f/had", "old", { lease });
+    await client.put("f/had a TTL", "old", { ttlSeconds: 60 });
+    await client.put("f/same", "old");
     const { revision: to } = await client.put("f/has", "old");
-    await client.delete("f/had");
+    await client.delete({ prefix: "f/had" });
+    await client.put("f/same", "old", { lease });
+    await client.put("f/plain", "new");
     const { revision } = await client.put("f/has", "new", { lease });
-    assertEquals(namesIn(await revert(client, FLAGS, { to })), [[], [], ["f/had", "f/has"]]);
-    await client.compact(revision);
-    assertEquals(namesIn(await revert(client, FLAGS, { to })), [[], [], ["f/had", "f/has"]]);
-    assertEquals(await contentsOf(client), { "f/has": "new" });
+    const expected = [[], ["f/plain"], ["f/had", "f/had a TTL", "f/has", "f/same"]];
+    for (const usesJournal of [false, true]) {
+      if (usesJournal) await client.compact(revision);
+      const names = "f/had, f/had a TTL, f/has and 1 more";
+      const error = await assertRejects(() => revert(client, FLAGS, { to }), KvorumError, names);
+      assertEquals(error.code, "FAILED_PRECONDITION");
+      assertEquals(namesIn(await revert(client, FLAGS, { to, dryRun: true })), expected);
+    }
+    assertEquals(namesIn(await revert(client, FLAGS, { to, skipLeased: true })), expected);
+    assertEquals(await contentsOf(client), { "f/has": "new", "f/same": "old" });
   }));
 
-Deno.test("revert() names a key that has kept its value, but has got a lease", () =>
+Deno.test("revert() replaces a key's own TTL and skips the entries of locks, in a namespace too", () =>
+  withClient(async ({ client: root, sessions }) => {
+    for (const prefix of ["", "app/"]) {
+      const client = prefix === "" ? root : namespaced(root, prefix);
+      await client.put("f/touched", "on");
+      const { revision: to } = await client.put("f/flag", "on");
+      await client.put("f/flag", "off", { ttlSeconds: 60 });
+      await client.put("f/grant", "admin", { ttlSeconds: 60 });
+      await client.touch("f/touched", { ttlSeconds: 60 });
+      await Lock.acquire((await sessions(1))[0], `${prefix}f/lock`);
+      const result = await revert(client, FLAGS, { to });
+      const [entry] = result.skipped;
+      assertEquals(namesIn(result), [["f/flag", "f/touched"], ["f/grant"], [entry.name]]);
+      const { kvs } = await client.range(FLAGS);
+      assertEquals(
+        kvs.map((kv) => [kv.name, kv.text(), kv.lease !== 0n]),
+        [["f/flag", "on", false], [entry.name, "", true], ["f/touched", "on", false]],
+      );
+      assertStringIncludes(undoWarnings(result).join(), "cannot bring back 3 keys that had a TTL");
+    }
+  }, 7));
+
+Deno.test("revertAsShown() skips only the keys that its preview has shown", () =>
   withClient(async ({ client }) => {
-    const { revision: to } = await client.put("f/a", "same");
-    await client.put("f/a", "same", { lease: (await client.leases.grant(60)).id });
-    assertEquals(namesIn(await revert(client, FLAGS, { to })), [[], [], ["f/a"]]);
+    const { id: lease } = await client.leases.grant(60);
+    const { revision: to } = await client.put("f/a", "old");
+    await client.put("f/a", "new");
+    await client.put("f/shown", "1", { lease });
+    const shown = await revert(client, FLAGS, { to, dryRun: true });
+    await client.put("f/shown", "2", { lease });
+    await client.put("f/unseen", "", { lease });
+    await assertRejects(() => revertAsShown(client, FLAGS, shown), KvorumError, "the preview");
+    await client.delete("f/unseen");
+    assertEquals(namesIn(await revertAsShown(client, FLAGS, shown)), [["f/a"], [], ["f/shown"]]);
+  }));
+
+Deno.test("revert() tells truly how long it can be undone, also in a dry run", async () => {
+  const cases = [
+    { budgetBytes: 8_192, valueBytes: 3_000, undo: "journal", works: [true, true] },
+    { budgetBytes: 8_192, valueBytes: 5_000, undo: "history", works: [true, false] },
+    { budgetBytes: 0, valueBytes: 1, undo: "history", works: [true, false] },
+    { budgetBytes: 2 ** 22, valueBytes: 800_000, undo: "too large", works: [false, false] },
+  ];
+  for (const { budgetBytes, valueBytes, undo, works } of cases) {
+    await withClient(async ({ client }) => {
+      if (budgetBytes > 0) await keepChanges(client, "f/", { bytes: budgetBytes });
+      const outcomes: boolean[] = [];
+      for (const compacts of [false, true]) {
+        const { revision: to } = await client.delete(FLAGS);
+        for (const key of ["f/a", "f/b"]) await client.put(key, new Uint8Array(valueBytes));
+        assertEquals((await revert(client, FLAGS, { to, dryRun: true })).undo, undo);
+        const { revision } = await revert(client, FLAGS, { to });
+        if (compacts) await client.compact(revision);
+        const undoing = revert(client, FLAGS, { to: revision - 1 });
+        outcomes.push(await undoing.then(() => true, () => false));
+      }
+      assertEquals({ undo, works: outcomes }, { undo, works });
+    });
+  }
+});
+
+Deno.test("revert() changes one key among unchanged keys whose names exceed a request", () =>
+  withClient(async ({ client }) => {
+    const keys = Array.from({ length: 20 }, (_, i) => `f/${i}${"x".repeat(100_000)}`);
+    for (const key of keys) await client.put(key, "old");
+    const { revision } = await client.put("f/a", "new");
+    beforeCommits(client, () => client.delete(keys[0]), 2);
+    const { put, deleted } = await revert(client, FLAGS, { to: revision - 1 });
+    assertEquals([put.length, deleted.length], [1, 1]);
+  }, 7));
+
+Deno.test("revert() on a full store names a way out that works", () =>
+  withClient(async ({ client, member }) => {
+    const { revision: to } = await client.put("f/a", "old");
+    await client.put("f/a", "new");
+    member.state.quotaBytes = member.machine.store.bytesInUse;
+    const advice = 'Raise the quota, clear any alarm with "kvorum alarm disarm"';
+    const error = await assertRejects(() => revert(client, FLAGS, { to }), KvorumError, advice);
+    assertEquals(error.code, "RESOURCE_EXHAUSTED");
+    member.state.quotaBytes = Infinity;
+    for (const alarm of await alarms(client)) await disarm(client, alarm);
+    await revert(client, FLAGS, { to });
+    assertEquals(await contentsOf(client), { "f/a": "old" });
+  }));
+
+Deno.test("revert() refuses a time that a restore has lost, and listChanges() reports the restore", () =>
+  withClient(async ({ client, member, pass, suspend }) => {
+    suspend(Date.UTC(2027, 0) - client.clock.wallMs());
+    await keepChanges(client, "f/");
+    const { revision: backupRevision } = await client.put("f/a", "backup");
+    await pass(1_000);
+    const lost = new Date(client.clock.wallMs());
+    await pass(1_000);
+    const at = new Date(client.clock.wallMs());
+    member.machine.store.skipRevisions(countToSkip(backupRevision, +at));
+    await pass(1_000);
+    const { revision } = await client.put("f/a", "new");
+    await assertRejects(() => revert(client, FLAGS, { to: lost }), CompactedError, "has lost");
+    const restores = [{ revision: revision - 1, backupRevision, at }];
+    assertEquals((await listChanges(client, FLAGS)).restores, restores);
+    assertEquals((await listChanges(client, FLAGS, { limit: 1 })).restores, []);
+    assertEquals((await listChanges(client, FLAGS, { revision: revision - 1 })).restores, restores);
+    await revert(client, FLAGS, { to: new Date(+at + 1) });
+    assertEquals(await contentsOf(client), { "f/a": "backup" });
   }));
 
 const RACES = {

@@ -194,6 +194,13 @@ export const KEY_ROWS: Table = {
     ["a budget from the environment", ({ client }) => K.keepChanges(client, "a/", { bytes: "" }), {
       fails: "Invalid bytes",
     }],
+    ["a budget of zero", ({ client }) => K.keepChanges(client, "a/", { bytes: Number("") }), {
+      fails: "eraseJournal",
+    }],
+  ],
+  eraseJournal: [
+    ["an unset prefix", ({ client }) => K.eraseJournal(client), { fails: "prefix" }],
+    ["an empty prefix", ({ client }) => K.eraseJournal(client, ""), { fails: "empty" }],
   ],
   listChanges: [
     ["no journal", ({ client }) => K.listChanges(client, { prefix: "a/" }), {

@@ -188,7 +188,11 @@ export function createCallServices(
     databases: guard.protect(DATABASES, DATABASES_ACCESS, databases),
     clock: guard.protect(CLOCK, CLOCK_ACCESS, new ClockService(backend)),
     tokens: guard.protect(TOKENS, TOKENS_ACCESS, new TokenService(backend, logins)),
-    journal: guard.protect(JOURNAL, JOURNAL_ACCESS, new JournalService(backend)),
+    journal: guard.protect(
+      JOURNAL,
+      JOURNAL_ACCESS,
+      new JournalService(backend, options.requestBytesMax),
+    ),
     logins,
     close() {
       stop.abort();

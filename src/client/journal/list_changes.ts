@@ -49,10 +49,22 @@ export interface RecordedChange {
   readonly keyCount: number;
 }
 
+/** A restore from a backup. The changes between the backup and the restore are lost. */
+export interface RecordedRestore {
+  /** The restored store's first revision. */
+  readonly revision: number;
+  /** The revision of the backup. */
+  readonly backupRevision: number;
+  /** When the store was restored, or null if that is unknown, as after `--bump-revision`. */
+  readonly at: Date | null;
+}
+
 /** The result of {@linkcode listChanges}. */
 export interface ChangeListing {
   /** The changes, newest first. */
   readonly changes: readonly RecordedChange[];
+  /** The restores among the listed revisions, newest first. */
+  readonly restores: readonly RecordedRestore[];
   /** Whether `limit` has left out older changes. Continue with the revision before the last. */
   readonly more: boolean;
   /** The journal has every change after this revision, and can revert to it or any later one. */
@@ -110,12 +122,14 @@ export async function listChanges(
   const limit = atLeast(0, options.limit ?? DEFAULT_LIMIT, "limit") || Infinity;
   let revision = atLeast(0, options.revision ?? 0, "revision");
   const changes: RecordedChange[] = [];
+  const restores: RecordedRestore[] = [];
   for (;;) {
     const left = limit === Infinity ? 0 : limit - changes.length;
     const page = await readChanges(client, range, { ...waitOf(options), revision, limit: left });
     if (page === null) throw noJournalError();
     for (const change of page.changes) changes.push(change);
-    if (!page.more || changes.length >= limit) return { ...page, changes };
+    restores.push(...page.restores);
+    if (!page.more || changes.length >= limit) return { ...page, changes, restores };
     revision = changes.at(-1)!.revision - 1;
   }
 }
@@ -131,10 +145,16 @@ export async function readChanges(
   return toListing(await callKeys(client, JOURNAL.Changes, request, waitOf(options)));
 }
 
-function toListing({ reach, changes, more }: ChangesResponse): ChangeListing | null {
+function toListing({ reach, changes, restores, more }: ChangesResponse): ChangeListing | null {
   if (reach === undefined) return null;
   const { since, sinceMs } = reach;
-  return { changes: changes.map(toRecordedChange), more, since, sinceAt: dateOf(sinceMs) };
+  return {
+    changes: changes.map(toRecordedChange),
+    restores: restores.map(({ atMs, ...revisions }) => ({ ...revisions, at: dateOf(atMs) })),
+    more,
+    since,
+    sinceAt: dateOf(sinceMs),
+  };
 }
 
 function toRecordedChange(change: JournalChange): RecordedChange {
@@ -165,4 +185,11 @@ export function noJournalError(): KvorumError {
     "no journal covers the whole range: name keys within one journal's prefix, or turn one on " +
       'with keepChanges or "kvorum journal on"',
   );
+}
+
+/** The changes and restores of a listing as one list, newest first. */
+export function timelineOf(
+  { changes, restores }: ChangeListing,
+): (RecordedChange | RecordedRestore)[] {
+  return [...changes, ...restores].sort((a, b) => b.revision - a.revision);
 }

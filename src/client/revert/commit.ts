@@ -2,8 +2,8 @@
  * Writes a revert in one transaction, which applies only if the range is as its plan has read it.
  *
  * One comparison over the range detects every put. A deleted key passes it, so the transaction also
- * checks that each key on which it relies still exists. If those are too many, it checks their
- * count instead, which needs feature level 7.
+ * checks that each key on which it relies still exists. If those checks do not fit into the
+ * request, it checks the count of the keys instead, which needs feature level 7.
  */
 import { JOURNAL_LEVEL } from "../../base/level.ts";
 import { create } from "../../proto/codec.ts";
@@ -22,6 +22,7 @@ import {
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { failedWith, KvorumError, OutcomeUnknownError } from "../errors.ts";
 import type { Interval } from "../kv/key_range.ts";
+import { isStoreFull } from "../recipes/server_errors.ts";
 import { REVERT_STEPS_MAX, type RevertPlan, tooLargeError } from "./plan.ts";
 
 /** A transaction and its nested ones share 128 operations by default, so each level takes half. */
@@ -37,29 +38,45 @@ export async function commitPlan(
   wait: WaitOptions,
 ): Promise<number | null> {
   const writes = writesOf(plan);
-  const checksKeys = writes.length + plan.relied.length <= REVERT_STEPS_MAX;
-  const requestCount = { ...interval, count: plan.keyCount };
-  const checks = checksKeys ? plan.relied.map(exists) : [{ requestCount }];
   const isUnwritten = { result: CompareResult.LESS, modRevision: plan.revision + 1 };
   const compare = [create(Compare, { ...interval, ...isUnwritten, target: CompareTarget.MOD })];
   // If others have deleted all keys meanwhile, the result would name a revision of theirs.
   if (plan.put.length === 0) compare.push(exists(plan.deleted[0].key));
-  const request = { compare, success: nested([...checks, ...writes]), failure: [] };
   const toRevision = ({ succeeded, header }: TxnResponse) => succeeded ? header!.revision : null;
-  try {
-    return await client.call(checksKeys ? KV.Txn : KEYS.Txn, () => request, toRevision, wait);
-  } catch (error) {
-    if (!(error instanceof KvorumError) || error instanceof OutcomeUnknownError) throw error;
-    if (failedWith(error, "request too large")) throw tooLargeError(error.message, error);
-    // The failed check of a key, or of the count.
-    if (error.code === "OUT_OF_RANGE") return null;
-    const lacksCounts = failedWith(error, "level too low") ||
-      error.code === "UNIMPLEMENTED";
-    if (checksKeys || !lacksCounts) throw error;
-    const reason = `below feature level ${JOURNAL_LEVEL}, its range may have at most ` +
-      `${REVERT_STEPS_MAX} keys, now and at the target together`;
-    throw tooLargeError(reason, error);
+
+  const send = async (checksKeys: boolean): Promise<number | null> => {
+    const requestCount = { ...interval, count: plan.keyCount };
+    const checks = checksKeys ? plan.relied.map(exists) : [{ requestCount }];
+    const request = { compare, success: nested([...checks, ...writes]), failure: [] };
+    try {
+      return await client.call(checksKeys ? KV.Txn : KEYS.Txn, () => request, toRevision, wait);
+    } catch (error) {
+      if (!(error instanceof KvorumError) || error instanceof OutcomeUnknownError) throw error;
+      // The failed check of a key, or of the count.
+      if (error.code === "OUT_OF_RANGE") return null;
+      // Only the server knows its limit, and the names of the unchanged keys may have exceeded it.
+      const mayShrink = checksKeys && plan.relied.length > 0;
+      if (mayShrink && failedWith(error, "request too large")) return await send(false);
+      throw explained(error, checksKeys);
+    }
+  };
+  return await send(writes.length + plan.relied.length <= REVERT_STEPS_MAX);
+}
+
+/** Adds the way out to the error of a rejected transaction. */
+function explained(error: KvorumError, checksKeys: boolean): KvorumError {
+  if (failedWith(error, "request too large")) return tooLargeError(error.message, error);
+  if (isStoreFull(error)) {
+    const message = `${error.message}, so nothing was reverted. Raise the quota, clear any alarm ` +
+      'with "kvorum alarm disarm", and revert again. Do not compact or delete keys of the range ' +
+      "first, which can discard the target";
+    return new KvorumError(error.code, message, { cause: error });
   }
+  const lacksCounts = failedWith(error, "level too low") || error.code === "UNIMPLEMENTED";
+  if (checksKeys || !lacksCounts) return error;
+  const reason = `on etcd and below feature level ${JOURNAL_LEVEL}, the request must also name ` +
+    `each unchanged key of the range, and at most ${REVERT_STEPS_MAX} keys in all`;
+  return tooLargeError(reason, error);
 }
 
 function writesOf({ put, deleted }: RevertPlan): RequestOp[] {

@@ -1,6 +1,9 @@
 /** Finds what a revert must write, from the store's history or else from a journal. */
-import { compareBytes, equalBytes } from "../../base/bytes.ts";
+import { compareBytes, concatBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
+import { isLeaseOfKey } from "../../base/key_lease_id.ts";
 import { REQUEST_BYTES_LIMIT } from "../../base/limits.ts";
+import { isQueueKey } from "../../base/queue_key.ts";
+import { decodeUtf8 } from "../../base/utf8.ts";
 import { JOURNAL, type PastResponse } from "../../proto/journal.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { CompactedError, KvorumError } from "../errors.ts";
@@ -22,6 +25,8 @@ export interface RevertedKey {
   readonly before: KeyValue | null;
   /** Its version at the target, or null if it did not exist then. */
   readonly after: KeyValue | null;
+  /** Whether it is the entry of a lock, a semaphore or an election, which a revert always skips. */
+  readonly isLock: boolean;
 }
 
 /** The difference between a range at one revision and at a revert's target. */
@@ -40,9 +45,12 @@ export class RevertPlan {
    * more than a transaction can compare.
    */
   readonly relied: Uint8Array[] = [];
+  /** The store's names of the keys start with this. */
+  readonly keyPrefix: Uint8Array;
   #putBytes = 0;
 
-  constructor(revision: number, to: number) {
+  constructor({ keyPrefix }: KvorumClient, revision: number, to: number) {
+    this.keyPrefix = keyPrefix ?? EMPTY_BYTES;
     this.revision = revision;
     this.to = to;
   }
@@ -60,17 +68,31 @@ export class RevertPlan {
     const isSame = before !== null && after !== null && equalBytes(before.value, after.value) &&
       !before.lease === !after.lease;
     // Safety: a lease belongs to its holder, so restoring its key could give a lock two holders.
-    const isLeased = !!before?.lease || !!after?.lease;
+    const isLeased = !!after?.lease || before !== null && this.#hasHolder(before);
     const isRelied = (isSame || isLeased) && before !== null && after?.lease === 0n;
     if (isRelied && this.relied.length <= REVERT_STEPS_MAX) this.relied.push(known.key.slice());
     if (isSame) return;
     const list = isLeased ? this.skipped : after === null ? this.deleted : this.put;
-    list.push({ key: known.key, name: known.name, before, after });
+    const isLock = isLeased && [before, after].every((kv) => kv === null || this.#isLock(kv));
+    list.push({ key: known.key, name: known.name, before, after, isLock });
     if (!isLeased) this.#putBytes += after?.value.length ?? 0;
     if (this.writeCount > REVERT_STEPS_MAX) {
       throw tooLargeError(`it would change more than ${REVERT_STEPS_MAX} keys`);
     }
     if (this.#putBytes > REQUEST_BYTES_LIMIT) throw tooLargeError("its values exceed a request");
+  }
+
+  /** A key's own TTL has no holder, and ends with the write that replaces the key. */
+  #hasHolder(kv: KeyValue): boolean {
+    return kv.lease !== 0n && (!isLeaseOfKey(kv.lease, this.#storedKey(kv)) || this.#isLock(kv));
+  }
+
+  #isLock(kv: KeyValue): boolean {
+    return isQueueKey(decodeUtf8(this.#storedKey(kv)), kv.lease);
+  }
+
+  #storedKey({ key }: KeyValue): Uint8Array {
+    return concatBytes([this.keyPrefix, key]);
   }
 }
 
@@ -124,8 +146,19 @@ async function refuseTie(
   );
 }
 
-/** Returns null if no journal covers the range, as on etcd and on older releases. */
+/** Returns null if no journal covers the range. */
 async function readPast(
+  client: KvorumClient,
+  range: KeyRange,
+  to: number | Date,
+  wait: WaitOptions,
+): Promise<PastResponse | null> {
+  const past = await requestPast(client, range, to, wait);
+  return past?.reach === undefined ? null : past;
+}
+
+/** Returns null on etcd, which has no journals. */
+export async function requestPast(
   client: KvorumClient,
   range: KeyRange,
   to: number | Date,
@@ -133,8 +166,7 @@ async function readPast(
 ): Promise<PastResponse | null> {
   const target = typeof to === "number" ? { revision: to, atMs: 0 } : { revision: 0, atMs: +to };
   try {
-    const past = await callKeys(client, JOURNAL.Past, { ...toInterval(range), ...target }, wait);
-    return past.reach === undefined ? null : past;
+    return await callKeys(client, JOURNAL.Past, { ...toInterval(range), ...target }, wait);
   } catch (error) {
     if (error instanceof KvorumError && error.code === "UNIMPLEMENTED") return null;
     throw error;
@@ -150,6 +182,8 @@ function unknownTargetError(past: PastResponse | null): CompactedError {
     ? "its history has been compacted, and no journal covers the whole range"
     : isSkipped
     ? "a restore has skipped that revision"
+    : past.isLost
+    ? "a restore has lost the changes after its backup, so name a revision or another time"
     : past.revision === 0
     ? `the journal cannot tell the revision of that time; ${limit}`
     : `its history has been compacted, and ${limit}`;
@@ -165,7 +199,7 @@ async function planByHistory(
   wait: WaitOptions,
 ): Promise<RevertPlan | null> {
   const { revision } = await client.range(range, { ...wait, limit: 1, keysOnly: true });
-  const plan = new RevertPlan(revision, to);
+  const plan = new RevertPlan(client, revision, to);
   const past = client.entries(range, { ...wait, revision: to });
   return await unlessCompacted(plan, async () => {
     for await (const [now, then] of joined(client.entries(range, { ...wait, revision }), past)) {
@@ -180,7 +214,7 @@ async function planByJournal(
   { header, revision: to, changes }: PastResponse,
   wait: WaitOptions,
 ): Promise<RevertPlan | null> {
-  const plan = new RevertPlan(header!.revision, to);
+  const plan = new RevertPlan(client, header!.revision, to);
   const present = client.entries(range, { ...wait, revision: plan.revision });
   return await unlessCompacted(plan, async () => {
     for await (const [now, change] of joined(present, changes.values())) {

@@ -1,5 +1,6 @@
 /** Makes a range what it was at an earlier revision or time. */
-import { equalBytes } from "../../base/bytes.ts";
+import { equalBytes, latin1 } from "../../base/bytes.ts";
+import { keyToText } from "../../base/key_text.ts";
 import { checkCallOptions, checkClient, invalidArgument, waitOf } from "../calls/arguments.ts";
 import { asWholeWrite } from "../calls/whole_write.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
@@ -7,10 +8,13 @@ import { KvorumError } from "../errors.ts";
 import { type KeyRange, toExactInterval } from "../kv/key_range.ts";
 import { commitPlan } from "./commit.ts";
 import { planRevert, type RevertedKey, type RevertPlan } from "./plan.ts";
+import { readUndoLimits, undoOf } from "./undo.ts";
 import { refuseBarePrefix } from "../journal/bare_prefix.ts";
 
 /** A revert whose reads outlast its deadline still gets this many attempts. */
 const ATTEMPTS_MIN = 3;
+/** An error names this many of the keys that have or had a lease. */
+const NAMED_KEYS_MAX = 3;
 
 /** Options of {@linkcode revert}. */
 export interface RevertOptions extends WaitOptions {
@@ -25,6 +29,13 @@ export interface RevertOptions extends WaitOptions {
    * @default {false}
    */
   readonly dryRun?: boolean | undefined;
+  /**
+   * Skips the keys that the revert cannot restore, instead of failing: those that had a TTL or a
+   * lease at the target, and those that are attached to a lease other than their own TTL now.
+   *
+   * @default {false}
+   */
+  readonly skipLeased?: boolean | undefined;
 }
 
 /** The result of {@linkcode revert}. Each list is in key order. */
@@ -37,8 +48,21 @@ export interface RevertResult {
   readonly put: readonly RevertedKey[];
   /** The keys that did not exist at the target. */
   readonly deleted: readonly RevertedKey[];
-  /** The keys that differ, but were left alone because they have or had a lease. */
+  /**
+   * The keys that differ, but were left alone: the entries of locks, and the keys of `skipLeased`.
+   * A dry run lists both kinds.
+   */
   readonly skipped: readonly RevertedKey[];
+  /**
+   * Where the replaced values stay, for a revert to `revision - 1`:
+   * - `"journal"`: in a journal, until it evicts them;
+   * - `"history"`: only in the history, so the revert is final after the next compaction;
+   * - `"too large"`: they exceed one request, so only reverts of smaller ranges can restore them.
+   *   Treat the revert as final after the next compaction.
+   *
+   * An undo cannot restore a key whose TTL this revert has replaced.
+   */
+  readonly undo: "journal" | "history" | "too large";
 }
 
 /**
@@ -54,8 +78,8 @@ export interface RevertResult {
  *
  * @throws {CompactedError} if the target is no longer known in full
  * @throws {KvorumError} `INVALID_ARGUMENT` if the revert is too large or its time ambiguous,
- * `FAILED_PRECONDITION` for a time without a journal, and `ABORTED` if the range kept changing.
- * None of these changes a key.
+ * `FAILED_PRECONDITION` for a time without a journal or for a key that needs `skipLeased`, and
+ * `ABORTED` if the range kept changing. None of these changes a key.
  *
  * @example Undo a mistaken delete
  * ```ts
@@ -77,17 +101,40 @@ export async function revert(
 ): Promise<RevertResult> {
   checkClient(client);
   refuseBarePrefix(range);
-  options = checkCallOptions(options, { to: "any", dryRun: "boolean" });
-  const { to, dryRun } = options;
+  options = checkCallOptions(options, { to: "any", dryRun: "boolean", skipLeased: "boolean" });
+  const { to, dryRun, skipLeased } = options;
   const isDate = Object.prototype.toString.call(to) === "[object Date]";
   if (isDate ? Number.isNaN(+to) : !(Number.isSafeInteger(to) && +to >= 1)) {
     throw invalidArgument("to", to, "a revision of at least 1, or a valid Date");
   }
-  return await asWholeWrite(client, revertIf(() => !dryRun, client, range, to, waitOf(options)));
+  const shouldWrite = (plan: RevertPlan) => {
+    if (!dryRun && !skipLeased) refuseLeased(plan);
+    return !dryRun;
+  };
+  return await asWholeWrite(client, revertIf(shouldWrite, client, range, to, waitOf(options)));
+}
+
+/** The keys that a revert skips only if its caller chooses that. */
+export function leasedIn({ skipped }: Pick<RevertResult, "skipped">): RevertedKey[] {
+  return skipped.filter(({ isLock }) => !isLock);
+}
+
+/** @throws {KvorumError} if the revert would skip a key that is not the entry of a lock */
+export function refuseLeased(plan: Pick<RevertResult, "skipped">): void {
+  const leased = leasedIn(plan);
+  if (leased.length === 0) return;
+  const names = leased.slice(0, NAMED_KEYS_MAX).map(({ key }) => keyToText(key)).join(", ");
+  const more = leased.length > NAMED_KEYS_MAX ? ` and ${leased.length - NAMED_KEYS_MAX} more` : "";
+  throw new KvorumError(
+    "FAILED_PRECONDITION",
+    `cannot revert a key that has or had a lease, so nothing was changed: ${names}${more}. ` +
+      "To revert only the other keys, pass skipLeased, or --skip-leased to the command",
+  );
 }
 
 /**
- * Writes exactly the difference that a dry run has shown to a person.
+ * Writes exactly the difference that a dry run has shown to a person. Besides the entries of locks,
+ * it skips only keys that the dry run has shown as skipped.
  * @throws {KvorumError} `ABORTED` if the difference has changed since
  */
 export function revertAsShown(
@@ -96,8 +143,11 @@ export function revertAsShown(
   shown: RevertResult,
   wait: WaitOptions = {},
 ): Promise<RevertResult> {
-  const requireShown = ({ put, deleted }: RevertPlan) => {
-    if (areSame(put, shown.put) && areSame(deleted, shown.deleted)) return true;
+  const agreed = new Set(shown.skipped.map(({ key }) => latin1(key)));
+  const requireShown = (plan: RevertPlan) => {
+    const skipsAgreed = leasedIn(plan).every(({ key }) => agreed.has(latin1(key)));
+    const writesShown = areSame(plan.put, shown.put) && areSame(plan.deleted, shown.deleted);
+    if (skipsAgreed && writesShown) return true;
     throw new KvorumError(
       "ABORTED",
       "the keys have changed since the preview, so nothing was reverted: review the new difference",
@@ -111,7 +161,7 @@ function areSame(keys: readonly RevertedKey[], others: readonly RevertedKey[]): 
     const other = others[at];
     const isSameValue = before === null || other.before === null
       ? before === other.before
-      : equalBytes(before.value, other.before.value);
+      : equalBytes(before.value, other.before.value) && !before.lease === !other.before.lease;
     return isSameValue && equalBytes(key, other.key);
   });
 }
@@ -125,14 +175,16 @@ async function revertIf(
 ): Promise<RevertResult> {
   const interval = toExactInterval(range);
   const deadlineAtMs = client.clock.nowMs() + (wait.deadlineMs ?? client.deadlineMs);
+  const limits = await readUndoLimits(client, range, wait);
   for (let count = 0; count < ATTEMPTS_MIN || client.clock.nowMs() < deadlineAtMs; count++) {
     const plan = await planRevert(client, range, to, wait);
     if (plan === null) continue;
     const revision = shouldWrite(plan) && plan.writeCount > 0
       ? await commitPlan(client, interval, plan, wait)
       : plan.revision;
+    if (revision === null) continue;
     const { put, deleted, skipped } = plan;
-    if (revision !== null) return { revision, to: plan.to, put, deleted, skipped };
+    return { revision, to: plan.to, put, deleted, skipped, undo: undoOf(plan, limits) };
   }
   throw new KvorumError(
     "ABORTED",

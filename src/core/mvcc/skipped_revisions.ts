@@ -34,6 +34,17 @@ export function countToSkip(revision: number, wallMs: number): number {
   return Math.max(SKIPPED_RUN_MIN, microseconds - revision);
 }
 
+/**
+ * The time of the restore that continued at `revision`, if {@linkcode countToSkip} took that
+ * revision from the clock. Otherwise null: a fixed skip has a round count, and rarely a round end.
+ * @param backupRevision The revision before the skip, or null if it is no longer known.
+ */
+export function timeOfRestore(revision: number, backupRevision: number | null): number | null {
+  const isFixed = backupRevision !== null && (revision - backupRevision) % SKIPPED_RUN_MIN === 0;
+  const isTime = !isFixed && revision > SKIPPED_RUN_MIN && revision % 1_000 === 0;
+  return isTime ? EPOCH_MS + revision / 1_000 : null;
+}
+
 /** If a restore has skipped `revision`, returns the one at which it continued. Otherwise null. */
 export function revisionAfterSkip(store: StoreView, revision: number): number | null {
   const oldest = Math.max(1, store.compactRevision);

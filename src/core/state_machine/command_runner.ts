@@ -12,7 +12,7 @@ import {
   type RequestIdentity,
 } from "../../proto/command.ts";
 import { Login } from "../../proto/login.ts";
-import { isLeaseOfKey } from "../lease/key_leases.ts";
+import { isLeaseOfKey } from "../../base/key_lease_id.ts";
 import { useRequestDecoders } from "../../proto/request_decoders.ts";
 import { useResponseEncoders } from "../../proto/response_encoders.ts";
 import { applyCommand, decodeResponse, encodeResponse } from "./apply_command.ts";

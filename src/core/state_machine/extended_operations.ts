@@ -14,7 +14,8 @@ import {
   operationsOf,
 } from "../../proto/keys.ts";
 import type { KeyValue } from "../../proto/kv.ts";
-import { freeKeyLeaseId, isLeaseOfKey, resetKeyLease } from "../lease/key_leases.ts";
+import { isLeaseOfKey } from "../../base/key_lease_id.ts";
+import { freeKeyLeaseId, resetKeyLease } from "../lease/key_leases.ts";
 import { keyInterval } from "../mvcc/key_interval.ts";
 import { type MvccReason, NO_LEASE } from "../mvcc/results.ts";
 import type { TxnExtension } from "../mvcc/txn.ts";

@@ -3,6 +3,7 @@ import { ByteReader, MalformedBytesError } from "../../../src/base/byte_reader.t
 import { ByteWriter } from "../../../src/base/byte_writer.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { JOURNAL_LEVEL } from "../../../src/base/level.ts";
+import { countToSkip } from "../../../src/core/mvcc/skipped_revisions.ts";
 import { changesIn, pastOf } from "../../../src/core/state_machine/journal/queries.ts";
 import { Machine } from "../../../src/core/state_machine/machine.ts";
 import { raiseLevelCommand } from "../../../src/core/state_machine/own_commands.ts";
@@ -169,6 +170,44 @@ Deno.test("a journal knows no state at a revision that a restore has skipped", (
   applyAll(machine, putText("f/a", "2"));
   const known = [1, 2, 3, 11, 12, 13].map((revision) => past(machine, { revision }).isComplete);
   assertEquals([known, listed(machine).length], [[true, true, false, false, true, true], 2]);
+});
+
+const NOON_MS = Date.UTC(2027, 0, 31, 12);
+const afterNoon = (seconds: number) => NOON_MS + 1_000 * seconds;
+
+/** Which of these seconds after noon the journal refuses. */
+function refusedAmong(machine: Machine, seconds: number[]): number[] {
+  return seconds.filter((it) => !past(machine, { atMs: afterNoon(it) }).isComplete);
+}
+
+Deno.test("a journal refuses the times from its last entry until a restore, and no others", () => {
+  const cases = [
+    { name: "by the clock", restoresAt: [30], refused: [20, 25] },
+    { name: "twice", restoresAt: [23.5, 37], refused: [20, 25, 30, 35] },
+    { name: "by a clock that is behind", restoresAt: [5], refused: [20, 25, 30, 35, 39] },
+    { name: "by a clock that is ahead", restoresAt: [99], refused: [20, 25, 30, 35, 39] },
+    { name: "by a fixed count", count: 1e9, refused: [20, 25, 30, 35, 39] },
+  ];
+  for (const { name, restoresAt = [0], count, refused } of cases) {
+    const machine = journaled();
+    const { store } = machine;
+    for (const it of [10, 20]) applyAll(machine, at(afterNoon(it), putText("f/a", `${it}`)));
+    for (const it of restoresAt) {
+      store.skipRevisions(count ?? countToSkip(store.revision, afterNoon(it)));
+    }
+    applyAll(machine, at(afterNoon(40), putText("f/a", "40")));
+    assertEquals(refusedAmong(machine, [5, 15, 20, 25, 30, 35, 39, 40, 45]), refused, name);
+  }
+});
+
+Deno.test("a journal refuses the times before a restore whose entry it has evicted", () => {
+  const machine = journaled(new Machine(), 4_096);
+  applyAll(machine, at(afterNoon(20), putText("f/a", "x".repeat(4_050))));
+  machine.store.skipRevisions(countToSkip(machine.store.revision, afterNoon(30)));
+  const { revision } = machine.store;
+  applyAll(machine, at(afterNoon(40), putText("f/a", "")));
+  assertEquals(machine.journals.all[0].start.since, revision);
+  assertEquals(refusedAmong(machine, [25, 35, 45]), [25]);
 });
 
 Deno.test("a salvage keeps a journal on, but none of its changes", () => {

@@ -2,15 +2,16 @@ import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { LocalMember } from "../../support/local_member.ts";
 import { ServedMember } from "../../support/served_member.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
+import { countToSkip } from "../../../src/core/mvcc/skipped_revisions.ts";
 import { formatTable } from "../../../src/server/cli/io/output.ts";
 import { CliRunner } from "./fake_terminal.ts";
 
 /** The member's wall clock is a second after 09:00 for each revision. */
-async function withCli(run: (cli: CliRunner) => Promise<void>): Promise<void> {
+async function withCli(run: (cli: CliRunner, member: LocalMember) => Promise<void>): Promise<void> {
   const wallMs = () => Date.UTC(2027, 0, 31, 9, 0, member.machine.store.revision + 1);
   const member: LocalMember = new LocalMember({ ...PLATFORM_CLOCK, wallMs });
   await using served = new ServedMember(member);
-  await run(new CliRunner(served.url));
+  await run(new CliRunner(served.url), member);
 }
 
 async function breakFlags(cli: CliRunner): Promise<void> {
@@ -88,6 +89,52 @@ Deno.test("kvorum revert shows the difference, and writes it only if the user ag
     assertEquals(await cli.succeeds("revert f/ --to 2"), "Nothing to revert to revision 2\n");
     const { put } = JSON.parse(await cli.succeeds("revert f/a --to 4 --yes --json"));
     assertEquals([put.length, await values()], [1, "off\n"]);
+  }));
+
+Deno.test("kvorum revert skips a key that had a TTL only by choice, and counts it", () =>
+  withCli(async (cli) => {
+    for (const line of ["journal on f/", "put f/ban x --ttl 60", "del f/ban", "put f/a new"]) {
+      await cli.succeeds(line);
+    }
+    assertStringIncludes(await cli.fails("revert f/ --to 2 --yes"), "nothing was changed: f/ban");
+    assertMatch(
+      await cli.succeeds("revert f/ --to 2 --dry-run"),
+      /skip +f\/ban +\(none\) +x \(expires\)\n.*needs --skip-leased/,
+    );
+    const { text } = await cli.run("revert f/ --to 2".split(" "), "y\n");
+    assertStringIncludes(text, "Reverted 1 key to revision 2, skipping 1 key. To undo that, ");
+    assertEquals((await cli.run("revert f/ --to 2".split(" "), "y\n")).code, 1);
+    assertStringIncludes(
+      await cli.succeeds("revert f/ --to 2 --yes --skip-leased"),
+      "Nothing to revert to revision 2, skipping 1 key",
+    );
+  }));
+
+Deno.test("kvorum revert says when an undo is limited", () =>
+  withCli(async (cli) => {
+    await cli.succeeds("put f/a new");
+    const final = "final after the next compaction";
+    assertStringIncludes(await cli.succeeds("revert f/ --to 1 --dry-run"), final);
+    const advice = "To undo that before the next compaction";
+    assertStringIncludes(await cli.succeeds("revert f/ --to 1 --yes"), advice);
+    for (const line of ["journal on f/", "put f/a new --ttl 60"]) await cli.succeeds(line);
+    assertMatch(
+      await cli.succeeds("revert f/ --to 1 --yes"),
+      /cannot bring back 1 key that had a TTL.*\n.*The previous state is revision 4\n$/,
+    );
+  }));
+
+Deno.test("kvorum history shows a restore", () =>
+  withCli(async (cli, { machine: { store } }) => {
+    await breakFlags(cli);
+    store.skipRevisions(countToSkip(store.revision, Date.UTC(2027, 1, 1)));
+    const at = "2027-02-01T00:00:00.000Z";
+    assertStringIncludes(
+      await cli.succeeds("history f/ --prefix"),
+      `${at}  -   restore  (changes after revision 4 are lost)`,
+    );
+    const { restores } = JSON.parse(await cli.succeeds("history f/ --prefix --json"));
+    assertEquals(restores, [{ revision: store.revision, backupRevision: 4, at }]);
   }));
 
 Deno.test("kvorum revert rejects a missing or ambiguous target", () =>

@@ -4,10 +4,12 @@ import {
   ChangeCause,
   type ChangesRequest,
   type JournalChange,
-  type PastKey,
+  type JournalRestore,
   type PastRequest,
+  type PastResponse,
 } from "../../../proto/journal.ts";
 import { type KeyInterval, keyInterval } from "../../mvcc/key_interval.ts";
+import { timeOfRestore } from "../../mvcc/skipped_revisions.ts";
 import type { MvccStore } from "../../mvcc/store.ts";
 import { EntryKind, type StoredChange, UNKNOWN_TIME } from "./entry.ts";
 import type { EntryCursor } from "./entry_cursor.ts";
@@ -23,10 +25,11 @@ export function changesIn(
   journal: Journal,
   store: MvccStore,
   request: ChangesRequest,
-): { changes: JournalChange[]; more: boolean } {
+): { changes: JournalChange[]; restores: JournalRestore[]; more: boolean } {
   const through = request.revision || Infinity;
   const limit = request.limit || Infinity;
   const changes: JournalChange[] = [];
+  const restores: JournalRestore[] = [];
   let byteLength = 0;
   /** The value that each key had after the current entry, if a later one has changed it. */
   const values = new Map<string, Uint8Array | undefined>();
@@ -35,10 +38,13 @@ export function changesIn(
   for (const entry = journal.newestFirst(); entry.next();) {
     const stored = entry.changesIn(interval);
     const isTooLarge = entry.kind === EntryKind.TooLarge;
-    if (!isTooLarge && stored.length === 0) continue;
     const isListed = entry.revision <= through;
+    if (entry.kind === EntryKind.Skip && isListed) restores.push(restoreOf(entry));
+    if (!isTooLarge && stored.length === 0) continue;
     if (isListed && (changes.length >= limit || byteLength >= PAGE_BYTES)) {
-      return { changes, more: true };
+      // The next page starts below the oldest change, and has the restores from there on.
+      const oldest = changes.at(-1)!.revision;
+      return { changes, restores: restores.filter((it) => it.revision > oldest), more: true };
     }
     if (isTooLarge) {
       values.clear();
@@ -61,7 +67,7 @@ export function changesIn(
       values.set(name, before?.value);
     }
   }
-  return { changes, more: false };
+  return { changes, restores, more: false };
 }
 
 /** The state of a range at a past revision or time, as far as the journal knows it. */
@@ -69,9 +75,10 @@ export function pastOf(
   journal: Journal,
   currentRevision: number,
   request: PastRequest,
-): { revision: number; isComplete: boolean; changes: PastKey[] } {
-  const revision = request.revision || revisionAt(journal, currentRevision, request);
-  const unknown = { revision, isComplete: false, changes: [] };
+): Pick<PastResponse, "revision" | "isComplete" | "isLost" | "changes"> {
+  const isLost = request.revision === 0 && isLostTime(journal, request.atMs);
+  const revision = isLost ? 0 : request.revision || revisionAt(journal, currentRevision, request);
+  const unknown = { revision, isComplete: false, isLost, changes: [] };
   if (revision < journal.reach.since) return unknown;
   const firstChanges = new Map<string, StoredChange>();
   const interval = keyInterval(request.key, request.rangeEnd);
@@ -83,7 +90,37 @@ export function pastOf(
   }
   const changes = [...firstChanges.values()].sort((a, b) => compareBytes(a.key, b.key))
     .map(({ key, before }) => ({ key, ...before && { before } }));
-  return { revision, isComplete: true, changes };
+  return { revision, isComplete: true, isLost, changes };
+}
+
+/**
+ * Whether a time lies between the last entry before a restore and that restore. The old store may
+ * have had changes then that the backup lacks. A restore of unknown time counts until the next
+ * entry.
+ */
+function isLostTime(journal: Journal, atMs: number): boolean {
+  /** The times of the restores since the entry that is read next. */
+  let restoresMs: number[] = [];
+  // A time before the entry that precedes the restore is wrong, and so counts as unknown.
+  const isLostAfter = (entryMs: number) =>
+    entryMs <= atMs && restoresMs.some((ms) => ms === UNKNOWN_TIME || ms < entryMs || ms > atMs);
+  for (const entry = journal.newestFirst(); entry.next();) {
+    if (entry.kind === EntryKind.Skip) restoresMs.push(restoreOf(entry).atMs);
+    if (entry.atMs === UNKNOWN_TIME) continue;
+    if (entry.atMs <= atMs) return isLostAfter(entry.atMs);
+    restoresMs = [];
+  }
+  // An evicted restore leaves its revision in the journal's start, with the time of an older entry.
+  const { since, sinceMs } = journal.start;
+  const evictedMs = timeOfRestore(since, null);
+  if (evictedMs !== null && evictedMs > sinceMs) restoresMs.push(evictedMs);
+  return isLostAfter(sinceMs);
+}
+
+function restoreOf(entry: EntryCursor): JournalRestore {
+  const [revision, backupRevision] = [entry.revision, entry.number()];
+  const atMs = timeOfRestore(revision, backupRevision) ?? UNKNOWN_TIME;
+  return { revision, backupRevision, atMs };
 }
 
 /**

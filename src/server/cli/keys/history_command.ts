@@ -1,12 +1,17 @@
 import { keyToText } from "../../../base/key_text.ts";
 import { visitHistory } from "../../../client/browse/key_history.ts";
 import { toBytes } from "../../../client/data.ts";
-import { listChanges, type RecordedChange } from "../../../client/journal/list_changes.ts";
+import {
+  listChanges,
+  type RecordedChange,
+  type RecordedRestore,
+  timelineOf,
+} from "../../../client/journal/list_changes.ts";
 import type { KeyChange, KeyHistoryOptions, KeyValue } from "../../../client/mod.ts";
 import { booleanFlag, numberFlag } from "../../flags/flags.ts";
 import type { Command, Invocation } from "../command.ts";
 import { bytesToJson, type Json, keyValueToJson } from "../io/output.ts";
-import { authorCells, pointText, SHOWN_BYTES_MAX, valueCell } from "./change_text.ts";
+import { authorCells, pointText, SHOWN_BYTES_MAX, versionCell } from "./change_text.ts";
 
 function history(invocation: Invocation): Promise<number> {
   const { flags, wait } = invocation;
@@ -43,9 +48,7 @@ async function historyAsTable(invocation: Invocation, options: KeyHistoryOptions
   let hasTimes = false;
   const addRow = (change: KeyChange) => {
     const { revision, kv, isExpiry } = change;
-    const effect = kv === null
-      ? [isExpiry ? "expiry" : "delete", ""]
-      : ["put", valueCell(kv.value)];
+    const effect = kv === null ? [isExpiry ? "expiry" : "delete", ""] : ["put", versionCell(kv)];
     rows.push([`${revision}`, ...authorCells(change), ...effect]);
     oldest = revision;
     hasTimes ||= change.at !== null;
@@ -65,18 +68,17 @@ async function historyAsTable(invocation: Invocation, options: KeyHistoryOptions
 
 async function prefixHistory(invocation: Invocation, options: KeyHistoryOptions): Promise<number> {
   const [prefix] = invocation.args;
-  const { changes, more, since, sinceAt } = await listChanges(
-    invocation.client(),
-    { prefix },
-    options,
-  );
+  const listing = await listChanges(invocation.client(), { prefix }, options);
+  const { changes, more, since, sinceAt } = listing;
   if (invocation.isJson) {
     const reach = { since, sinceAt: sinceAt?.toISOString() ?? null };
-    invocation.printJson({ changes: changes.map(changeToJson), more, ...reach });
+    const restores = listing.restores.map((it) => ({ ...it, at: it.at?.toISOString() ?? null }));
+    invocation.printJson({ changes: changes.map(changeToJson), restores, more, ...reach });
     return 0;
   }
   const headings = ["REVISION", "TIME", "BY", "CHANGE", "KEY", "BEFORE", "AFTER"];
-  invocation.printTable(headings, changes.map(changeToRow));
+  const rows = timelineOf(listing).map((it) => "cause" in it ? changeToRow(it) : restoreToRow(it));
+  invocation.printTable(headings, rows);
   if (more) invocation.print(`Older changes exist: add --rev ${changes.at(-1)!.revision - 1}`);
   invocation.print(`The journal is complete since ${pointText(since, sinceAt)}`);
   return 0;
@@ -88,9 +90,14 @@ function changeToRow(change: RecordedChange): string[] {
   if (cause === "too large") {
     return [...start, `(${keyCount || "several"} keys, not recorded)`, "", ""];
   }
-  const cellOf = (kv: KeyValue | null, absent: string) => kv ? valueCell(kv.value) : absent;
+  const cellOf = (kv: KeyValue | null, absent: string) => kv ? versionCell(kv) : absent;
   const afterCell = cellOf(after, cause === "put" ? "(unknown)" : "(none)");
   return [...start, keyToText(key), cellOf(before, "(none)"), afterCell];
+}
+
+function restoreToRow({ revision, backupRevision, at }: RecordedRestore): string[] {
+  const note = `(changes after revision ${backupRevision} are lost)`;
+  return [`${revision}`, ...authorCells({ at, by: "" }), "restore", note, "", ""];
 }
 
 function changeToJson(change: RecordedChange): Json {

@@ -1,5 +1,5 @@
 /** Stores a secret in each case's SQLite file, and follows the manual's steps to erase it. */
-import { defragment, keepChanges } from "../../../../src/client/mod.ts";
+import { defragment, eraseJournal, keepChanges } from "../../../../src/client/mod.ts";
 import { openStore } from "../../../../src/host/serverless/mod.ts";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
 
@@ -25,7 +25,7 @@ for (const { name } of [...Deno.readDirSync(directory)]) {
   if (keyCount > 0) await defragment(client);
 
   await client.delete("flags/token");
-  await keepChanges(client, "flags/", { bytes: 0 });
+  await eraseJournal(client, "flags/");
   await keepChanges(client, "flags/");
   await client.compact((await client.range("flags/token")).revision);
   await defragment(client);
