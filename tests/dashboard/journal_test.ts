@@ -61,7 +61,7 @@ Deno.test("The dashboard shows and undoes changes", { ignore: lacks("chromium") 
   await t.step("shows who changed a key, with the difference, after a compaction", async () => {
     await ann.put("flags/web/checkout", '{"enabled":false}');
     await root.compact((await root.put("flags/api/limit", "10")).revision);
-    await button("Refresh").click();
+    await button(/flags\/api\/limit created/).waitFor();
     await button(/flags\/web\/checkout updated.* by ann/).click();
     await page.getByRole("textbox", { name: "Differences" }).getByText("false").first().waitFor();
     await check("journal");
@@ -76,6 +76,7 @@ Deno.test("The dashboard shows and undoes changes", { ignore: lacks("chromium") 
     await shows("The keys have changed since the preview");
     await button("Revert 3 keys").click();
     await shows("Reverted 3 keys");
+    await button("Done").click();
     const { kvs } = await root.range({ prefix: "flags/" });
     assertEquals(kvs.map((kv) => kv.text()), ['{"enabled":true}']);
   });
@@ -99,6 +100,7 @@ Deno.test("The dashboard shows and undoes changes", { ignore: lacks("chromium") 
     await button("Revert to here").click();
     await button("Revert 1 key").click();
     await shows("Reverted 1 key");
+    await button("Done").click();
     assertEquals((await root.get("flags/web/checkout"))?.json(), { enabled: false });
   });
 

@@ -97,6 +97,7 @@ Deno.test("The dashboard manages users, and shows each user only their own data"
       }
       await shop.getByLabel("Range type").selectOption("all keys");
       await shop.getByRole("button", { name: "Grant" }).click();
+      await press("Yes, grant");
       await press("Revoke all keys from role shop");
       await press("Yes, revoke");
       await button("Revoke all keys from role shop").waitFor({ state: "detached" });

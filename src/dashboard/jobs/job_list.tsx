@@ -138,7 +138,10 @@ export function JobList({ queue, state, mayEdit, onChanged }: JobListProps): VNo
 }
 
 async function* find(queue: Queue, id: string): AsyncGenerator<JobInfo> {
-  const job = await queue.get(id);
+  // A pasted ID often has a space at its end, but a job's own ID may have one too.
+  let job = await queue.get(id);
+  const trimmed = id.trim();
+  if (job === null && trimmed !== id && trimmed !== "") job = await queue.get(trimmed);
   if (job !== null) yield job;
 }
 

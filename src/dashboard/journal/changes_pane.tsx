@@ -1,40 +1,58 @@
 /** The changes that a journal has recorded under the open folder, and the ways to undo them. */
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
-import { latin1 } from "../../base/bytes.ts";
+import { useEffect, useState } from "preact/hooks";
 import { keyToText } from "../../base/key_text.ts";
+import { listJournals } from "../../client/journal/keep_changes.ts";
 import { readChanges } from "../../client/journal/list_changes.ts";
-import type { ChangeListing, RecordedChange } from "../../client/mod.ts";
+import type { ChangeListing } from "../../client/mod.ts";
 import type { KeyContext } from "../keys/key_context.ts";
 import { PaneTitle } from "../keys/key_pane.tsx";
-import { previewOf } from "../keys/value_format.ts";
-import { editableRanges, readableRanges, type Span } from "../session/permitted_ranges.ts";
-import { useQuery } from "../ui/hooks.ts";
+import { editableRanges, readableRanges } from "../session/permitted_ranges.ts";
+import { usePolledQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
-import { plural } from "../ui/units.ts";
-import { Author, Time } from "./author.tsx";
+import { Time } from "./author.tsx";
+import { ChangeList } from "./change_list.tsx";
 import { JournalSwitch } from "./journal_switch.tsx";
 import { RevertDialog } from "./revert_dialog.tsx";
-import { VersionDiff } from "./version_diff.tsx";
 
 const PAGE_CHANGES = 50;
-/** A page ends with a whole revision, which may have thousands of changes. */
-const SHOWN_CHANGES_MAX = 200;
+const POLL_MS = 2_000;
 
-/** Lists the folder's changes a page at a time, newest first. */
+/** The change whose details the user reads. Its listing stays, so that the change does not move. */
+interface OpenChange {
+  readonly id: string;
+  readonly listing: ChangeListing;
+}
+
+/** Lists the folder's changes a page at a time, newest first, and keeps the page current. */
 export function ChangesPane({ context }: { readonly context: KeyContext }): VNode {
   const { client, principal, prefix, generation } = context;
   const spans = readableRanges({ prefix }, principal);
   const range = spans.length === 1 ? spans[0] : null;
   /** The newest revision of each page after the first, up to the open one. */
   const [pages, setPages] = useState<readonly number[]>([]);
-  const read = async () => {
-    const options = { limit: PAGE_CHANGES, revision: pages.at(-1) };
-    return { listing: range && await readChanges(client, range, options) };
+  const [open, setOpen] = useState<OpenChange | null>(null);
+  const [target, setTarget] = useState<number | null>(null);
+  const through = pages.at(-1);
+  useEffect(() => setOpen(null), [generation, through]);
+  const read = async (signal: AbortSignal) => {
+    const [listing, journals] = await Promise.all([
+      range && readChanges(client, range, { limit: PAGE_CHANGES, revision: through, signal }),
+      principal.isRoot ? listJournals(client, { signal }) : null,
+    ]);
+    return { listing, journals };
   };
-  const { data, problem } = useQuery(read, [client, principal, generation, pages]);
-  const listing = data?.listing ?? null;
+  const { data, problem } = usePolledQuery(read, [client, principal, generation, through], POLL_MS);
+  const latest = data?.listing ?? null;
+  const listing = latest && (open?.listing ?? latest);
+  const hasNewer = latest?.changes[0]?.revision !== listing?.changes[0]?.revision;
+  const mayRevert = range !== null && editableRanges(range, principal).length > 0;
   const older = () => setPages([...pages, listing!.changes.at(-1)!.revision - 1]);
+  const showNewest = () => {
+    setPages([]);
+    setOpen(null);
+    scrollTo(0, 0);
+  };
   return (
     <section class="pane" aria-labelledby="pane-title">
       <PaneTitle context={context} title={`Changes under ${keyToText(prefix) || "all keys"}`} />
@@ -45,11 +63,22 @@ export function ChangesPane({ context }: { readonly context: KeyContext }): VNod
             : "No journal covers this folder. A journal records who changes a key, when, and from which value."}
         </p>
       )}
-      {principal.isRoot && <JournalSwitch context={context} />}
+      {data?.journals && <JournalSwitch context={context} journals={data.journals} />}
       <Problem text={problem} />
-      {listing !== null && range !== null && (
+      {listing !== null && (
         <>
-          <ChangeList context={context} range={range} listing={listing} />
+          {(hasNewer || pages.length > 0) && (
+            <div class="pager newer">
+              <span class="hint" role="status">Newer changes exist.</span>
+              <button type="button" onClick={showNewest}>Show the newest</button>
+            </div>
+          )}
+          <ChangeList
+            listing={listing}
+            open={open?.id ?? null}
+            onOpen={(id) => setOpen(id === null ? null : { id, listing })}
+            onRevert={mayRevert ? setTarget : null}
+          />
           <div class="pager">
             <span class="hint">
               Complete since revision {listing.since}
@@ -66,110 +95,17 @@ export function ChangesPane({ context }: { readonly context: KeyContext }): VNod
           </div>
         </>
       )}
-    </section>
-  );
-}
-
-interface ChangeListProps {
-  readonly context: KeyContext;
-  readonly range: Span;
-  readonly listing: ChangeListing;
-}
-
-function ChangeList({ context, range, listing: { changes } }: ChangeListProps): VNode {
-  const [open, setOpen] = useState<string | null>(null);
-  const [target, setTarget] = useState<number | null>(null);
-  const mayRevert = editableRanges(range, context.principal).length > 0;
-  const revertButton = (label: string, to: number) => (
-    <button
-      type="button"
-      onClick={() => setTarget(to)}
-    >
-      {label}
-    </button>
-  );
-  return (
-    <>
-      {changes.length === 0 && <p class="hint">No changes are recorded yet.</p>}
-      <ol class="history" aria-label="Changes">
-        {changes.slice(0, SHOWN_CHANGES_MAX).map((change) => {
-          const id = `${change.revision} ${latin1(change.key)}`;
-          return (
-            <li key={id}>
-              <button
-                type="button"
-                aria-expanded={id === open}
-                onClick={() => setOpen(id === open ? null : id)}
-              >
-                <Summary change={change} />
-              </button>
-              {id === open && (
-                <div class="version">
-                  <Details change={change} />
-                  {mayRevert && (
-                    <div class="actions">
-                      {revertButton("Revert to before this", change.revision - 1)}
-                      {revertButton("Revert to here", change.revision)}
-                    </div>
-                  )}
-                </div>
-              )}
-            </li>
-          );
-        })}
-      </ol>
-      {changes.length > SHOWN_CHANGES_MAX && (
-        <p class="hint">
-          Revision {changes.at(-1)!.revision} has{" "}
-          {plural(changes.length - SHOWN_CHANGES_MAX, "more change")}.
-        </p>
-      )}
-      {target !== null && (
+      {target !== null && range !== null && (
         <RevertDialog
+          key={target}
           context={context}
           range={range}
           to={target}
+          onReverted={showNewest}
+          onUndo={setTarget}
           onClose={() => setTarget(null)}
         />
       )}
-    </>
+    </section>
   );
-}
-
-function Summary({ change }: { readonly change: RecordedChange }): VNode {
-  const { revision, cause, key, before, after, keyCount } = change;
-  const put = before === null ? "created" : "updated";
-  const action = { put, delete: "deleted", expiry: "expired", "too large": "changed" }[cause];
-  const keys = keyCount > 0 ? plural(keyCount, "key") : "Several keys";
-  return (
-    <span class="summary">
-      <span>
-        <span class="key-name">{cause === "too large" ? keys : keyToText(key)}</span> {action}{" "}
-        {after !== null && <small>{previewOf(after.value)}</small>}
-      </span>
-      <span class="author">
-        Revision {revision}
-        {change.at && ", "}
-        <Author {...change} />
-      </span>
-    </span>
-  );
-}
-
-function Details({ change }: { readonly change: RecordedChange }): VNode {
-  const { cause, before, after } = change;
-  if (cause === "too large") {
-    return (
-      <p class="hint">This revision was too large for the journal, so its values are missing.</p>
-    );
-  }
-  if (cause === "put" && after === null) {
-    return (
-      <p class="hint">
-        The new value is missing, because a later revision was too large for the journal.
-        {before !== null && ` The previous value was: ${previewOf(before.value)}`}
-      </p>
-    );
-  }
-  return <VersionDiff before={before} after={after} />;
 }

@@ -1,101 +1,130 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { latin1 } from "../../base/bytes.ts";
 import { keyToText } from "../../base/key_text.ts";
-import { type KeyRange, revert, type RevertedKey } from "../../client/mod.ts";
-import { revertAsShown } from "../../client/revert/revert.ts";
+import { withGrantAdvice } from "../../client/calls/grant_advice.ts";
+import { revert, type RevertResult } from "../../client/mod.ts";
+import { leasedIn, revertAsShown } from "../../client/revert/revert.ts";
+import { undoWarnings } from "../../client/revert/undo.ts";
 import type { PrefixDialogProps } from "../keys/prefix_dialogs.tsx";
-import { previewOf } from "../keys/value_format.ts";
+import { contains, editableRanges, rangeText, type Span } from "../session/permitted_ranges.ts";
 import { Dialog } from "../ui/dialog.tsx";
-import { useEditableQuery } from "../ui/hooks.ts";
+import { useEditableQuery, useFocus } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { plural } from "../ui/units.ts";
-import { VersionDiff } from "./version_diff.tsx";
-
-/** The keys of each kind that the preview names. */
-const SHOWN_KEYS_MAX = 200;
+import { PreviewList } from "./preview_list.tsx";
 
 interface RevertDialogProps extends PrefixDialogProps {
-  readonly range: KeyRange;
+  readonly range: Span;
   readonly to: number;
+  readonly onReverted: () => void;
+  /** Opens the dialog anew, for the revision before this revert. */
+  readonly onUndo: (to: number) => void;
 }
 
-/** Previews a revert, and writes exactly what it has shown. */
-export function RevertDialog({ context, onClose, range, to }: RevertDialogProps): VNode {
-  const { client, prefix, onChanged } = context;
+/** Previews a revert, writes exactly what it has shown, and then shows the result. */
+export function RevertDialog(props: RevertDialogProps): VNode {
+  const { context: { onChanged }, to, onReverted, onClose } = props;
+  const [result, setResult] = useState<RevertResult | null>(null);
+  const [isBusy, setBusy] = useState(false);
+  const finish = (result: RevertResult) => {
+    setResult(result);
+    onChanged(resultText(result));
+    onReverted();
+  };
+  const title = result === null ? `Revert to revision ${to}?` : "Reverted";
+  return (
+    <Dialog title={title} isBusy={isBusy} onClose={onClose}>
+      {result === null
+        ? <Preview {...props} onBusy={setBusy} onWritten={finish} />
+        : <Outcome {...props} result={result} />}
+    </Dialog>
+  );
+}
+
+interface PreviewProps extends RevertDialogProps {
+  readonly onBusy: (isBusy: boolean) => void;
+  readonly onWritten: (result: RevertResult) => void;
+}
+
+function Preview({ context, range, to, onBusy, onWritten, onClose }: PreviewProps): VNode {
+  const { client, principal } = context;
   // After a failure, the preview is read again.
   const { data: preview, problem, changes: { isBusy, onChange } } = useEditableQuery(
     () => revert(client, range, { to, dryRun: true }),
     [client, to],
   );
   const { put = [], deleted = [], skipped = [] } = preview ?? {};
-  const keys = plural(put.length + deleted.length, "key");
-  const isEmpty = put.length + deleted.length === 0;
+  const written = [...put, ...deleted];
+  const editable = editableRanges(range, principal);
+  const denied = written.find(({ key }) => !contains(editable, key));
+  const refusal = denied && `Permission denied: you may not write ${keyToText(denied.key)}`;
   const write = () =>
     onChange(async () => {
-      await revertAsShown(client, range, preview!);
-      onChanged(`Reverted ${keys} to revision ${to}.`);
-      onClose();
+      onBusy(true);
+      try {
+        onWritten(await revertAsShown(client, range, preview!));
+      } catch (error) {
+        throw withGrantAdvice(error, `your roles no longer allow this for ${rangeText(range)}`);
+      } finally {
+        onBusy(false);
+      }
     });
   return (
-    <Dialog title={`Revert to revision ${to}?`} isBusy={isBusy} onClose={onClose}>
+    <div class="revert-preview">
       <p>
-        This undoes every later change under{" "}
-        <code class="key-name">{keyToText(prefix)}</code>, in one transaction.
+        This undoes every later change to{" "}
+        <code class="key-name">{rangeText(range)}</code>, in one transaction. Select a key to see
+        its whole difference.
       </p>
       {preview === null && problem === "" && <p class="hint">Comparing…</p>}
-      {preview !== null && isEmpty && <p>There is nothing to revert.</p>}
+      {preview !== null && written.length === 0 && <p>There is nothing to revert.</p>}
+      <PreviewList label="Skipped, because they have or had a lease" keys={leasedIn({ skipped })} />
       <PreviewList label="Keys to restore" keys={put} />
       <PreviewList label="Keys to delete" keys={deleted} />
-      <PreviewList label="Skipped, because they have or had a lease" keys={skipped} />
-      <Problem text={problem} />
-      <div class="actions">
-        <button type="button" disabled={isBusy} onClick={onClose}>Cancel</button>
-        <button type="button" class="bad" disabled={isBusy || isEmpty} onClick={write}>
-          Revert {keys}
-        </button>
+      <PreviewList label="Skipped entries of locks" keys={skipped.filter((it) => it.isLock)} />
+      <div class="decision">
+        {preview !== null && <UndoWarnings result={preview} />}
+        <Problem text={refusal ?? problem} />
+        <div class="actions">
+          <button type="button" disabled={isBusy} onClick={onClose}>Cancel</button>
+          <button
+            type="button"
+            class="bad"
+            disabled={isBusy || written.length === 0 || denied !== undefined}
+            onClick={write}
+          >
+            Revert {plural(written.length, "key")}
+            {skipped.length > 0 && ` and skip ${skipped.length}`}
+          </button>
+        </div>
       </div>
-    </Dialog>
+    </div>
   );
 }
 
-interface PreviewListProps {
-  readonly label: string;
-  readonly keys: readonly RevertedKey[];
-}
-
-function PreviewList({ label, keys }: PreviewListProps): VNode | null {
-  const [open, setOpen] = useState<string | null>(null);
-  if (keys.length === 0) return null;
-  const textOf = (kv: RevertedKey["before"]) => kv === null ? "(none)" : previewOf(kv.value);
+function Outcome(
+  { result, onUndo, onClose }: RevertDialogProps & { readonly result: RevertResult },
+): VNode {
+  const closeButton = useFocus<HTMLButtonElement>();
   return (
     <>
-      <p class="hint">{label}:</p>
-      <ol class="history" aria-label={label}>
-        {keys.slice(0, SHOWN_KEYS_MAX).map(({ key, before, after }) => {
-          const id = latin1(key);
-          return (
-            <li key={id}>
-              <button
-                type="button"
-                aria-expanded={id === open}
-                onClick={() => setOpen(id === open ? null : id)}
-              >
-                <span class="key-name">{keyToText(key)}</span>
-                <small>{textOf(before)} → {textOf(after)}</small>
-              </button>
-              {id === open && (
-                <div class="version">
-                  <VersionDiff before={before} after={after} />
-                </div>
-              )}
-            </li>
-          );
-        })}
-      </ol>
-      {keys.length > SHOWN_KEYS_MAX && (
-        <p class="hint">And {plural(keys.length - SHOWN_KEYS_MAX, "more key")}.</p>
-      )}
+      <p class="news confirmed" role="status">{resultText(result)}</p>
+      <UndoWarnings result={result} />
+      <div class="actions">
+        {result.undo !== "too large" && (
+          <button type="button" onClick={() => onUndo(result.revision - 1)}>Undo</button>
+        )}
+        <button type="button" class="primary" ref={closeButton} onClick={onClose}>Done</button>
+      </div>
     </>
   );
+}
+
+function UndoWarnings({ result }: { readonly result: RevertResult }): VNode {
+  return <>{undoWarnings(result).map((text) => <p key={text} class="warning">{text}.</p>)}</>;
+}
+
+function resultText({ put, deleted, skipped, to }: RevertResult): string {
+  const skips = skipped.length === 0 ? "" : `, skipping ${plural(skipped.length, "key")}`;
+  return `Reverted ${plural(put.length + deleted.length, "key")} to revision ${to}${skips}.`;
 }

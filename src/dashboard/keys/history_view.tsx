@@ -5,6 +5,7 @@ import { changesOf, type KeyChange } from "../../client/browse/key_history.ts";
 import { CompactedError, type KeyValue } from "../../client/mod.ts";
 import { Diff } from "../editor/editor.tsx";
 import { Author } from "../journal/author.tsx";
+import { VersionDiff } from "../journal/version_diff.tsx";
 import { useAttempt } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { submitHandler } from "../ui/forms.ts";
@@ -78,19 +79,28 @@ export function HistoryView(
         throw new Error("Not reverted: the key has changed. Review the newest version first");
       }
       onSaved(kv, `Reverted ${keyToText(target)} to its value at revision ${modRevision}.`);
+      // The message and the replaced version are at the top.
+      scrollTo(0, 0);
     });
   const isStale = current?.modRevision !== newest?.modRevision;
   const details = (change: KeyChange, kv: KeyValue, older: KeyChange | undefined) => {
     const isNewest = change.revision === newest?.modRevision;
-    const before = (isNewest ? older?.kv : newest)?.value ?? EMPTY_BYTES;
+    const before = isNewest ? older?.kv ?? null : newest;
+    // A revert takes its expiry from the form below, not from the old version.
+    const after = isNewest ? kv : { value: kv.value, lease: newest?.lease ?? 0n };
+    const isPreviousLost = isNewest && older === undefined && kv.version > 1;
     return (
       <div class="version">
         <p class="hint">
-          {isNewest
+          {isPreviousLost
+            ? "The previous version is not stored. The value is:"
+            : isNewest
             ? "Changes from the previous version:"
             : "Changes that reverting to this version makes:"}
         </p>
-        <Diff before={before} after={kv.value} label="Differences" />
+        {isPreviousLost
+          ? <Diff before={EMPTY_BYTES} after={kv.value} label="Differences" />
+          : <VersionDiff before={before} after={after} />}
         {!isNewest && mayEdit && (
           <form class="actions" onSubmit={submitHandler(() => revert(kv))}>
             <button type="submit" disabled={writing.isBusy}>Revert to this version</button>
@@ -129,7 +139,9 @@ export function HistoryView(
                 >
                   <span class="summary">
                     <span>
-                      Revision {change.revision} <small>{previewOf(change.kv.value)}</small>
+                      Revision {change.revision}
+                      {expires(change.kv) && " (expires)"}{" "}
+                      <small>{previewOf(change.kv.value)}</small>
                     </span>
                     <Author {...change} />
                   </span>

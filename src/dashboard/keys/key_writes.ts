@@ -2,7 +2,9 @@
  * The dashboard's writes. A write of one key applies only if it is still at the revision that the
  * user saw.
  */
+import { keyToText } from "../../base/key_text.ts";
 import { TXN_OPERATIONS_MAX } from "../../base/limits.ts";
+import { withGrantAdvice } from "../../client/calls/grant_advice.ts";
 import { failedWith } from "../../client/errors.ts";
 import { compare, type KeyValue, type KvorumClient, op } from "../../client/mod.ts";
 import { keyAfter } from "../../extras/jobs/layout/queue_items.ts";
@@ -39,7 +41,8 @@ export async function saveKey(
     .when(compare.modRevision(key, "==", base?.modRevision ?? 0))
     .do(op.put(key, value, { lease }), op.get(key))
     .otherwise(op.get(key))
-    .commit();
+    .commit()
+    .catch(namingKey(key));
   if (result.succeeded) return { succeeded: true, current: result.results[1] };
   try {
     if (granted !== null) await client.leases.revoke(granted);
@@ -49,13 +52,21 @@ export async function saveKey(
   return { succeeded: false, current: result.results[0] };
 }
 
+/** The page offers only permitted writes, but a role may have changed since the sign-in. */
+function namingKey(key: Uint8Array): (error: unknown) => never {
+  return (error) => {
+    throw withGrantAdvice(error, `your roles do not allow this write of ${keyToText(key)}`);
+  };
+}
+
 /** Deletes the version `base` of a key. */
 export async function deleteKey(client: KvorumClient, base: KeyValue): Promise<WriteResult> {
   const result = await client.txn()
     .when(compare.modRevision(base.key, "==", base.modRevision))
     .do(op.delete(base.key))
     .otherwise(op.get(base.key))
-    .commit();
+    .commit()
+    .catch(namingKey(base.key));
   return { succeeded: result.succeeded, current: result.succeeded ? null : result.results[0] };
 }
 

@@ -104,6 +104,7 @@ export function MoveDialog({ context, target, keepsOriginal, onClose }: MoveDial
         <p class="hint">
           {isFolder && "This includes every key of the folder, whatever the search shows. "}
           Leases carry over, and history does not. No key is overwritten.
+          {isFolder && " If the folder has a journal, that stays behind with the old name."}
         </p>
         {largeCount > 0 && (
           <p role="status">

@@ -94,7 +94,10 @@ export async function lookUpLocks(client: KvorumClient, text: string): Promise<L
   const exact = await readLock(client, name);
   const others = await permitted(owner === undefined ? [] : [readLock(client, owner)]);
   const held = [exact, ...others].filter(({ contenders }) => contenders.length > 0);
-  return held.length > 0 ? held : [exact];
+  if (held.length > 0) return held;
+  // A pasted name often has a space at its end, but a lock's own name may have one too.
+  const trimmed = text.trim();
+  return trimmed === text || trimmed === "" ? [exact] : await lookUpLocks(client, trimmed);
 }
 
 function isText(key: Uint8Array): boolean {

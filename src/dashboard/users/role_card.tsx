@@ -32,8 +32,9 @@ interface RoleCardProps extends ChangeProps {
 }
 
 /** A grant that waits for a confirmation. */
-interface Replacement {
+interface PendingGrant {
   readonly question: string;
+  readonly action: "grant" | "replace";
   readonly grant: () => Promise<void>;
 }
 
@@ -41,7 +42,7 @@ interface Replacement {
 export function RoleCard({ role, client, isBusy, onChange }: RoleCardProps): VNode {
   const { name, permissions } = role;
   const [kind, setKind] = useState("");
-  const [replacement, setReplacement] = useState<Replacement | null>(null);
+  const [pending, setPending] = useState<PendingGrant | null>(null);
   const roles = new Roles(client);
   const submit = submitHandler((field, form) =>
     onChange(async () => {
@@ -55,11 +56,14 @@ export function RoleCard({ role, client, isBusy, onChange }: RoleCardProps): VNo
       // A role has one permission for each range, so a grant can take access away.
       const keys = rangeText(range);
       const held = (await roles.permissions(name)).find((it) => rangeText(it.range) === keys);
-      if (held === undefined || held.access === access || access === "readwrite") {
-        return await grant();
-      }
-      const [before, after] = [ACCESS_NAMES[held.access], ACCESS_NAMES[access]];
-      setReplacement({ question: `Replace “${before}” with “${after}” for ${keys}?`, grant });
+      const granted = ACCESS_NAMES[access];
+      if (held !== undefined && held.access !== access && access !== "readwrite") {
+        const question = `Replace “${ACCESS_NAMES[held.access]}” with “${granted}” for ${keys}?`;
+        setPending({ question, action: "replace", grant });
+      } else if (keys === ALL) {
+        const question = `Let the role ${escapeMisleading(name)} ${granted} all keys?`;
+        setPending({ question, action: "grant", grant });
+      } else await grant();
     })
   );
   return (
@@ -108,12 +112,12 @@ export function RoleCard({ role, client, isBusy, onChange }: RoleCardProps): VNo
           Delete role
         </ConfirmButton>
       </form>
-      {replacement !== null && (
+      {pending !== null && (
         <Question
-          text={replacement.question}
-          action="replace"
-          onConfirm={() => onChange(replacement.grant)}
-          onClose={() => setReplacement(null)}
+          text={pending.question}
+          action={pending.action}
+          onConfirm={() => onChange(pending.grant)}
+          onClose={() => setPending(null)}
         />
       )}
     </li>

@@ -6,6 +6,7 @@ import { Chip } from "../ui/chip.tsx";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
 import { submitHandler } from "../ui/forms.ts";
 import type { ChangeProps } from "../ui/hooks.ts";
+import { Question } from "../ui/question.tsx";
 import { NewPassword } from "./new_password.tsx";
 
 /** The name of the root user and of its role. Neither can be removed here. */
@@ -22,6 +23,7 @@ interface UserRowProps extends ChangeProps {
 export function UserRow(props: UserRowProps): VNode {
   const { user: { name, roles }, roleNames, client, isBusy, onChange } = props;
   const [isChanging, setChanging] = useState(false);
+  const [isAsking, setAsking] = useState(false);
   const isRoot = name === ROOT;
   const users = new Users(client);
   const others = roleNames.filter((role) => !roles.includes(role));
@@ -64,7 +66,7 @@ export function UserRow(props: UserRowProps): VNode {
                 type="button"
                 aria-label={`Grant role ${chosen} to ${name}`}
                 disabled={isBusy}
-                onClick={grant}
+                onClick={() => chosen === ROOT ? setAsking(true) : grant()}
               >
                 Grant
               </button>
@@ -90,6 +92,16 @@ export function UserRow(props: UserRowProps): VNode {
           </ConfirmButton>
         )}
       </span>
+      {isAsking && (
+        <Question
+          text={`Grant root to ${
+            escapeMisleading(name)
+          }? It gives full access to all keys and users.`}
+          action="grant"
+          onConfirm={grant}
+          onClose={() => setAsking(false)}
+        />
+      )}
       {isChanging && (
         <form class="new" onSubmit={setPassword}>
           <input hidden readOnly autocomplete="username" value={name} />
