@@ -49,9 +49,10 @@ Deno.test("entries from before a restart are returned after one commit and a sec
 Deno.test("a read of a read-only server is repeated on a new connection once a second", async () => {
   using clock = replaceTimers();
   const { database, responses } = setUp();
-  for (const [ms, readCount] of [[0, 2], [999, 1], [1, 2]]) {
+  const readOnly = tail(1, 0, "read-only tip");
+  for (const [ms, isRepeated] of [[0, true], [999, false], [1, true]]) {
     clock.advance(ms);
-    responses.push(...times(readCount, tail(1, 0, "read-only tip")));
+    responses.push(readOnly, ...isRepeated ? [[{ is_standby: false }], readOnly] : []);
     await database.read(1);
     assertEquals(responses, []);
   }
