@@ -49,6 +49,6 @@ export async function checkExamples(root: string): Promise<string[]> {
   }
   if (entries.size === 0) return ["No doc comment has an example"];
   const args = ["test", "--quiet", "-A", "--unstable-kv", "--config=deno.json", ...entries];
-  const { ok, output } = await runDeno(root, args, { limitMs: 600_000 });
+  const { ok, output } = await runDeno(root, args);
   return ok ? [] : [failuresIn(output).trim()];
 }

@@ -74,7 +74,7 @@ export async function denoInfo<Report>(
   const imports = files.map((file) => `import "${pathToFileURL(`${root}/${file}`)}";\n`);
   await Deno.writeTextFile(entry, imports.join(""));
   const args = ["info", "--json", "--quiet", "--config=deno.json", ...flags, entry.href];
-  const { ok, stdout, output } = await runDeno(root, args, { limitMs: 600_000 });
+  const { ok, stdout, output } = await runDeno(root, args);
   if (!ok) throw new Error(`Cannot read the imports: deno info failed\n${output}`);
   return JSON.parse(stdout);
 }

@@ -38,8 +38,8 @@ async function problemsOf(root: string, args: string[], options?: RunOptions): P
 }
 
 /** A step that is one Deno subcommand. */
-function command(name: string, args: string[], advice: string, options?: RunOptions): Step {
-  return { name, advice, run: (root) => problemsOf(root, args, options) };
+function command(name: string, args: string[], advice: string): Step {
+  return { name, advice, run: (root) => problemsOf(root, args) };
 }
 
 async function tryPublish(root: string): Promise<string[]> {
@@ -52,7 +52,7 @@ async function checkTypes(root: string): Promise<string[]> {
   const files = sourceFiles(root, ".").filter((file) => !/^(?:tests|std)\//.test(file));
   using imports = staticImports(root);
   const args = ["check", "--quiet", ...imports.flags, ...files];
-  return await problemsOf(root, args, { limitMs: 600_000 });
+  return await problemsOf(root, args);
 }
 
 function checkDocs(root: string): Promise<string[]> {
@@ -122,7 +122,6 @@ export const CHECKS: readonly Step[] = [
     "test files",
     ["run", "-A", "--no-check", "tools/load_tests.ts"],
     "a test file, perhaps of the full run, fails as soon as it is imported",
-    { limitMs: 600_000 },
   ),
 ];
 

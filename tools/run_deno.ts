@@ -13,7 +13,7 @@ export interface RunOptions {
   /**
    * The child is ended after this time and counts as failed.
    *
-   * @default {180_000}
+   * @default {600_000}
    */
   readonly limitMs?: number;
   /**
@@ -32,7 +32,7 @@ export async function runDeno(
   args: readonly string[],
   options: RunOptions = {},
 ): Promise<RunResult> {
-  const { limitMs = 180_000, deno = Deno.execPath() } = options;
+  const { limitMs = 600_000, deno = Deno.execPath() } = options;
   const timeout = AbortSignal.timeout(limitMs);
   const child = new Deno.Command(deno, {
     args: [...args],

@@ -26,7 +26,7 @@ export const PROPERTIES: Simulator = {
   requiredEvents: FILES,
   async run(seed) {
     const file = FILES[seed % FILES.length];
-    const options = { env: { KVORUM_RUN: "full", KVORUM_SEED: `${seed}` }, limitMs: 600_000 };
+    const options = { env: { KVORUM_RUN: "full", KVORUM_SEED: `${seed}` } };
     const { ok, output } = await runDeno(".", ["task", "test", file], options);
     if (!ok) throw new Error(`${file}: ${failuresIn(output)}`);
     return { digest: tallyLine(tallyOf(output, ok)), events: [file] };

@@ -36,7 +36,7 @@ function replaceFolder(folder: string, source: string): void {
 async function runInDeno(root: string, ...args: string[]): Promise<string> {
   if (root !== ROOT) {
     const program = ["run", "-qA", "--config=deno.json", `${PROGRAMS}/deno_store.ts`, ...args];
-    const { ok, stdout, output } = await runDeno(root, program, { limitMs: 600_000 });
+    const { ok, stdout, output } = await runDeno(root, program);
     assert(ok, output);
     return stdout;
   }

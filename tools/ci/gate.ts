@@ -105,10 +105,9 @@ export function hasGateJob(file: string): boolean {
 
 /** The README's command, the other unit tests, the checks, the listed files and each host. */
 export function gateJobs(): Job[] {
-  const checks = CHECKS.map((steps) => ({
-    ...commandJob(`check ${steps.join(", ")}`, "deno", "task", "ok", ...steps),
-    isBackground: true,
-  }));
+  const checks = CHECKS.map((steps) =>
+    commandJob(`check ${steps.join(", ")}`, "deno", "task", "ok", ...steps)
+  );
   const listed = Object.entries(GATE_TESTS).map(([name, titles]) => {
     const ofMutants = MUTANTS.filter(({ caughtBy }) => caughtBy[0] === `${name}_test.ts`)
       .map(({ caughtBy }) => caughtBy[1]);

@@ -28,7 +28,7 @@ export async function run(
 
 /** Runs a Deno subcommand in `root`. */
 export async function deno(root: string, ...args: readonly string[]): Promise<string> {
-  const { ok, stdout, output } = await runDeno(root, args, { limitMs: 600_000 });
+  const { ok, stdout, output } = await runDeno(root, args);
   if (!ok) throw new Error(`deno ${args.join(" ")} failed:\n${output}`);
   return stdout;
 }
