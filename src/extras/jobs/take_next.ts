@@ -8,7 +8,8 @@ import type { DeleteResult, RangeResult } from "../../client/kv/results.ts";
 import { compare, op, type Operation } from "../../client/kv/txn.ts";
 import { isTooLarge } from "../../client/recipes/server_errors.ts";
 import type { JobKeys, KeyInterval, StoredJob } from "./layout/keys.ts";
-import { CHOICES_MAX, firstChoice, nested } from "./layout/nested_txn.ts";
+import { CHOICES_MAX, firstChoice } from "./layout/choices.ts";
+import { nested } from "../../client/kv/nested_txn.ts";
 import { HEAD_SIZE, priorityOf } from "./layout/queue_items.ts";
 import { cancelOps } from "./producer/changes.ts";
 

@@ -31,7 +31,7 @@ import { toBytes } from "../../../client/data.ts";
 import { KeyValue } from "../../../client/kv/key_value.ts";
 import { compare, op, type Operation } from "../../../client/kv/txn.ts";
 import { TakenItems } from "./first_layout.ts";
-import { nested } from "./nested_txn.ts";
+import { nested } from "../../../client/kv/nested_txn.ts";
 import { isItemId, priorityOf, QueueItems } from "./queue_items.ts";
 
 const DUE_DIGITS = 16;

@@ -11,7 +11,7 @@ import type { RangeResult } from "../../../client/kv/results.ts";
 import { openTelemetry, tryTracing } from "../../../client/tracing/trace_context.ts";
 import { op, type Operation } from "../../../client/kv/txn.ts";
 import type { JobKeys, TraceHeaders } from "./keys.ts";
-import { isEmpty, nested } from "./nested_txn.ts";
+import { isEmpty, nested } from "../../../client/kv/nested_txn.ts";
 import { digitsAfter, keyAfter } from "./queue_items.ts";
 
 /** The W3C Trace Context headers. Baggage is left out, because it may hold personal data. */

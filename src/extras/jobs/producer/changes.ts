@@ -14,7 +14,7 @@ import {
   type JobRef,
 } from "../layout/lookup.ts";
 import { traceOf } from "../layout/traces.ts";
-import { nested } from "../layout/nested_txn.ts";
+import { nested } from "../../../client/kv/nested_txn.ts";
 
 /** A job and where it is stored. */
 export type PlacedJob = Pick<FoundJob, "id" | "kv" | "record" | "place">;

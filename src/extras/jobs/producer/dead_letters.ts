@@ -6,7 +6,7 @@ import { compare, op, type Operation } from "../../../client/kv/txn.ts";
 import type { KeyValue } from "../../../client/kv/key_value.ts";
 import { isJobId, JobKeys, type JobRecord, withoutHistory } from "../layout/keys.ts";
 import { listJobs } from "../layout/states.ts";
-import { nested } from "../layout/nested_txn.ts";
+import { nested } from "../../../client/kv/nested_txn.ts";
 import { digitsAfter } from "../layout/queue_items.ts";
 
 /** A job that has used up its attempts, or has failed with a `NonRetryableError`. */

@@ -23,7 +23,7 @@ import {
   type KeyInterval,
 } from "../layout/keys.ts";
 import { freeStaleJobId } from "../layout/first_layout.ts";
-import { isEmpty, nested, type NestedResult } from "../layout/nested_txn.ts";
+import { isEmpty, nested, type NestedResult } from "../../../client/kv/nested_txn.ts";
 
 /** When a job runs. */
 export interface JobTiming {

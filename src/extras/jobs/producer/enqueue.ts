@@ -8,7 +8,7 @@ import type { KvorumClient, WaitOptions } from "../../../client/client.ts";
 import { KvorumError } from "../../../client/errors.ts";
 import type { RangeResult } from "../../../client/kv/results.ts";
 import { op, type Operation } from "../../../client/kv/txn.ts";
-import { isEmpty } from "../layout/nested_txn.ts";
+import { isEmpty } from "../../../client/kv/nested_txn.ts";
 import { RANDOM_SUFFIX_END } from "../layout/first_layout.ts";
 import { digitsAfter } from "../layout/queue_items.ts";
 

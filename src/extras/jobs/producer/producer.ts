@@ -36,7 +36,7 @@ import { type IdPlace, orderedByStore } from "./store_order.ts";
 import { isWriting, type WriteBatch, writeInOrder } from "../../../client/recipes/write_batcher.ts";
 import { JobKeys, type TraceHeaders } from "../layout/keys.ts";
 import { currentTrace, sweepOldTracesOp, sweepTraces } from "../layout/traces.ts";
-import { nested, type NestedResult } from "../layout/nested_txn.ts";
+import { nested, type NestedResult } from "../../../client/kv/nested_txn.ts";
 import { asWholeWrite } from "../../../client/calls/whole_write.ts";
 
 /**

@@ -8,7 +8,7 @@ import { isTooLarge } from "../../../client/recipes/server_errors.ts";
 import { cancelOps, isUnclaimed, type PlacedJob } from "./changes.ts";
 import type { JobKeys } from "../layout/keys.ts";
 import { claimedJobsIn, type JobState, readClaimsOps } from "../layout/states.ts";
-import { nested, type NestedResult } from "../layout/nested_txn.ts";
+import { nested, type NestedResult } from "../../../client/kv/nested_txn.ts";
 import { digitsAfter, keyAfter } from "../layout/queue_items.ts";
 
 /** Jobs per transaction. This leaves some of the server's 128 operations for nested ones. */

@@ -9,7 +9,7 @@ import {
   withSessionLease,
 } from "../../../client/recipes/sessions/session.ts";
 import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
-import type { Choice } from "../layout/nested_txn.ts";
+import type { Choice } from "../layout/choices.ts";
 
 /** Outcomes, and claims, in one request. This keeps it well within 128 operations. */
 export const BATCH_MAX = 32;

@@ -22,7 +22,8 @@ import {
 import { beforeRepeatedJobId, type Outcome, outcomeOps } from "./outcomes.ts";
 import { HEAD_SIZE_MAX, type HeadRead, JobHead, type View } from "./head.ts";
 import type { JobKeys } from "../layout/keys.ts";
-import { type Chosen, firstChoice, nested, type NestedResult } from "../layout/nested_txn.ts";
+import { type Chosen, firstChoice } from "../layout/choices.ts";
+import { nested, type NestedResult } from "../../../client/kv/nested_txn.ts";
 import { priorityOf } from "../layout/queue_items.ts";
 import { isTooLarge } from "../../../client/recipes/server_errors.ts";
 import {

@@ -12,7 +12,7 @@ import {
   untilLost,
 } from "../../../client/recipes/sessions/session.ts";
 import { isLastAttempt, type JobKeys, type JobRecord } from "../layout/keys.ts";
-import { nested } from "../layout/nested_txn.ts";
+import { nested } from "../../../client/kv/nested_txn.ts";
 import { type Claim, isHeld, isRecordUnchanged } from "./claims.ts";
 import type { Scope } from "./crashes.ts";
 import type { Outcome } from "./outcomes.ts";

@@ -1,7 +1,7 @@
 /** How a claim ends: its job is deleted, waits again or becomes a dead letter. */
 import { op, type Operation } from "../../../client/kv/txn.ts";
 import { isLastAttempt, type JobKeys, type JobRecord } from "../layout/keys.ts";
-import { nested } from "../layout/nested_txn.ts";
+import { nested } from "../../../client/kv/nested_txn.ts";
 import { type Claim, isHeld, isRecordUnchanged } from "./claims.ts";
 import { withoutAttempt } from "./crashes.ts";
 

@@ -3,7 +3,7 @@ import { CompactedError } from "../../../client/errors.ts";
 import { compare, op, type Operation } from "../../../client/kv/txn.ts";
 import { isTooLarge } from "../../../client/recipes/server_errors.ts";
 import { type Session, untilLost } from "../../../client/recipes/sessions/session.ts";
-import { nested } from "../layout/nested_txn.ts";
+import { nested } from "../../../client/kv/nested_txn.ts";
 import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";
 import { BATCH_MAX } from "./claims.ts";
 import { afterCrash } from "./crashes.ts";

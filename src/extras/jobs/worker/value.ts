@@ -4,7 +4,7 @@ import type { KeyValue } from "../../../client/kv/key_value.ts";
 import { compare, op } from "../../../client/kv/txn.ts";
 import { type Claim, isHeld, isRecordUnchanged } from "./claims.ts";
 import { asLastAttempt, itemIdOf, type JobKeys, revisionOf } from "../layout/keys.ts";
-import { nested, type NestedResult } from "../layout/nested_txn.ts";
+import { nested, type NestedResult } from "../../../client/kv/nested_txn.ts";
 import { type Session, untilLost } from "../../../client/recipes/sessions/session.ts";
 
 /** A value is copied in parts of this size, or smaller ones if the server rejects those. */
