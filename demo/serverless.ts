@@ -6,7 +6,7 @@
  *
  * Set KVORUM_ROOT_PASSWORD to use the API and, after `deno task build`, the dashboard at /.
  */
-import { compare, KvorumError, lock, op, openStore } from "@kvorum/kvorum/serverless";
+import { KvorumError, lock, op, openStore } from "@kvorum/kvorum/serverless";
 
 const LAST = "tickets/last";
 const instance = crypto.randomUUID().slice(0, 8);
@@ -26,7 +26,7 @@ function takeTicket(): Promise<Response> {
     const ticket = { number, instance };
     // Fencing: the write fails if this instance was frozen for so long that it lost the lock.
     const { succeeded } = await client.txn()
-      .when(compare.createRevision(held.key, "==", held.token))
+      .when(held.fence)
       .do(op.put(LAST, JSON.stringify(ticket)))
       .commit();
     return succeeded ? Response.json(ticket) : new Response("Lost the lock\n", { status: 503 });

@@ -1,5 +1,6 @@
 /** Server errors that recipes work around. */
 import { failedWith, OutcomeUnknownError } from "../errors.ts";
+import { isRejected } from "../leases/new_lease.ts";
 
 /** Whether the store has reached its quota and accepts only reads and deletes. */
 export function isStoreFull(error: unknown): boolean {
@@ -19,4 +20,10 @@ export function isTooLarge(error: unknown): boolean {
   if (error instanceof OutcomeUnknownError) return false;
   return failedWith(error, "request too large") || failedWith(error, "page too large") ||
     failedWith(error, "delete too large");
+}
+
+/** Whether a smaller batch may succeed: the request was too large, or one part was invalid. */
+export function mayBlameOnePart(error: unknown): boolean {
+  const codes = ["INVALID_ARGUMENT", "NOT_FOUND", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED"];
+  return isRejected(error) && codes.includes(error.code);
 }

@@ -9,8 +9,8 @@ import { retainScope, scopeOf } from "../calls/call_scope.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError, outcomeUnknown } from "../errors.ts";
 import { boundWait } from "../calls/host_transaction.ts";
-import { isRejected } from "../leases/new_lease.ts";
 import { linkSignals } from "../calls/signals.ts";
+import { mayBlameOnePart } from "./server_errors.ts";
 
 /** Calls per write. This leaves some of the server's 128 operations for nested ones. */
 const BATCH_MAX = 100;
@@ -197,7 +197,7 @@ async function send(client: KvorumClient, calls: readonly Call[]): Promise<void>
   try {
     await batch[0].write(batch, { deadlineMs, signal: abandoned?.signal });
   } catch (error) {
-    if (isShared && mayBlameOneCall(error)) {
+    if (isShared && mayBlameOnePart(error)) {
       const half = Math.ceil(batch.length / 2);
       await send(client, batch.slice(0, half));
       await send(client, batch.slice(half));
@@ -205,10 +205,4 @@ async function send(client: KvorumClient, calls: readonly Call[]): Promise<void>
       for (const call of batch) call.reject(error);
     }
   }
-}
-
-/** Whether a smaller batch may succeed: the request was too large, or one call was invalid. */
-function mayBlameOneCall(error: unknown): boolean {
-  const codes = ["INVALID_ARGUMENT", "NOT_FOUND", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED"];
-  return isRejected(error) && codes.includes(error.code);
 }

@@ -3,7 +3,7 @@ import { useEffect, useMemo } from "react";
 import type {
   ConnectionState,
   Data,
-  Held,
+  Fenced,
   Jsonified,
   KeyRange,
   KvorumClient,
@@ -275,7 +275,7 @@ export function useLock(
   client: OptionalClient,
   name: string | null,
   options: LockStoreOptions = {},
-): LiveState<Held | null> {
+): LiveState<Fenced | null> {
   const store = useMemo(
     () => client && name !== null ? lockStore(client, name, options) : null,
     [client, name, options.ttlSeconds, options.deadlineMs, options.mode, options.label],

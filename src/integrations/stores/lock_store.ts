@@ -5,7 +5,7 @@ import type { KvorumClient } from "../../client/client.ts";
 import { isOutage } from "../../client/errors.ts";
 import { SESSION_RETRY_MS } from "../../client/limits.ts";
 import { lock, type LockOptions } from "../../client/recipes/locks/lock_call.ts";
-import type { Held } from "../../client/recipes/sessions/hold.ts";
+import type { Fenced } from "../../client/recipes/sessions/hold.ts";
 import { SessionLostError } from "../../client/recipes/sessions/session.ts";
 import { aborted } from "../../client/recipes/wait.ts";
 import { type LiveStore, loading, settled, TaskStore } from "./live_store.ts";
@@ -45,9 +45,9 @@ export function lockStore(
   client: KvorumClient,
   name: string,
   options: LockStoreOptions = {},
-): LiveStore<Held | null> {
+): LiveStore<Fenced | null> {
   checkOptions(options, { ttlSeconds: "any", deadlineMs: "any", mode: "any", label: "any" });
-  return new TaskStore<Held | null>(client.clock, null, async (set, unsubscribed) => {
+  return new TaskStore<Fenced | null>(client.clock, null, async (set, unsubscribed) => {
     const { signal, abort, release } = linkSignals(unsubscribed);
     const onUserChange = () => abort(new SessionLostError("the user has changed"));
     client.status.addEventListener("userchange", onUserChange);
@@ -57,7 +57,7 @@ export function lockStore(
       if (isCached(event)) pageLeft = Promise.withResolvers();
     });
     let wasHeld = false;
-    const hold = async (held: Held) => {
+    const hold = async (held: Fenced) => {
       held.signal.throwIfAborted();
       wasHeld = true;
       // Safety: `lock` rejects only after its clean-up, when another client may hold the lock

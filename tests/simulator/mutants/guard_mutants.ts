@@ -160,7 +160,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
   {
     name: "a long lock misses the delete of its entry",
     file: "client/recipes/locks/entry_check.ts",
-    search: "session.afterRenewal.add(read);",
+    search: "entries.add(checked);",
     replace: "",
     caughtBy: ["client/recipes/locks/one_holder_test.ts", "a deleted entry costs only that lock"],
   },

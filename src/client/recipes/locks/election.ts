@@ -3,9 +3,9 @@ import type { KvorumClient, WaitOptions } from "../../client.ts";
 import type { Data } from "../../data.ts";
 import { KvorumError } from "../../errors.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
-import { compare, op } from "../../kv/txn.ts";
+import { type Comparison, op } from "../../kv/txn.ts";
 import { abortOnReturn } from "../../watch/abort_on_return.ts";
-import { checkEntry, type EntryCheck } from "./entry_check.ts";
+import { checkEntry, type EntryCheck, fenceOf } from "./entry_check.ts";
 import { leaveQueue, singleQueue, waitForFront } from "./key_queue.ts";
 import { queueRange, readQueue } from "./queue_reads.ts";
 import type { QueueEntry } from "./queue_wait.ts";
@@ -42,6 +42,8 @@ export class Leadership implements AsyncDisposable {
   readonly key: string;
   /** The fencing token. It increases with each new leader. */
   readonly token: number;
+  /** A condition for `when` of `txn` or `transact`. It holds until the leadership ends. */
+  readonly fence: Comparison;
   readonly #session: Session;
   readonly #entry: QueueEntry;
   readonly #check: EntryCheck;
@@ -49,6 +51,7 @@ export class Leadership implements AsyncDisposable {
   private constructor(session: Session, entry: QueueEntry) {
     this.key = entry.key;
     this.token = entry.token;
+    this.fence = fenceOf(entry);
     this.#session = session;
     this.#entry = entry;
     this.#check = checkEntry(session, entry);
@@ -88,7 +91,7 @@ export class Leadership implements AsyncDisposable {
   async proclaim(value: Data, options: WaitOptions = {}): Promise<void> {
     const { client, lease } = this.#session;
     const { succeeded } = await client.txn()
-      .when(compare.createRevision(this.key, "==", this.token))
+      .when(this.fence)
       .do(op.put(this.key, value, { lease }))
       .commit(options);
     if (!succeeded) throw new KvorumError("FAILED_PRECONDITION", "election: not leader");

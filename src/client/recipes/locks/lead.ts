@@ -5,7 +5,7 @@ import { KvorumError } from "../../errors.ts";
 import { Leadership } from "./election.ts";
 import {
   callHandler,
-  type Held,
+  type Fenced,
   type HoldOptions,
   type MaybeOptions,
   NO_DEADLINE,
@@ -29,7 +29,7 @@ export interface LeadOptions extends Omit<HoldOptions, "deadlineMs"> {
 }
 
 /** The argument of the leader's function. */
-export interface Leading extends Held {
+export interface Leading extends Fenced {
   /** Changes the leader's value. Rejects with a `KvorumError` if leadership has been lost. */
   proclaim(value: Data, options?: WaitOptions): Promise<void>;
 }
@@ -77,10 +77,10 @@ export async function lead(
   );
   await runInSessions(client, options, async (session, signal) => {
     const leadership = await Leadership.campaign(session, name, options.value ?? "", { signal });
-    const { token, key } = leadership;
+    const { token, key, fence } = leadership;
     const proclaim = (value: Data, wait?: WaitOptions) => leadership.proclaim(value, wait);
     const startMs = client.clock.nowMs();
-    const leading = handOut({ signal, token, key, proclaim });
+    const leading = handOut({ signal, token, key, fence, proclaim });
     await callHandler(session, signal, () => run(leading), isRetryable);
     if (signal.aborted || client.clock.nowMs() - startMs >= SHORT_TERM_MS) return;
     return SHORT_TERM_PAUSE_MS;

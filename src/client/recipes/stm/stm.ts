@@ -13,6 +13,7 @@ import {
 import { type Data, toBytes } from "../../data.ts";
 import { isBytes } from "../../realms.ts";
 import { KeyValue } from "../../kv/key_value.ts";
+import { nested, type NestedResult } from "../../kv/nested_txn.ts";
 import type { PutOptions } from "../../kv/operation.ts";
 import { assert } from "../../../base/assert.ts";
 import { backoffMs } from "../../../base/backoff.ts";
@@ -36,6 +37,13 @@ export interface TransactOptions extends RecipeOptions {
    * @default {none}
    */
   readonly prefetch?: readonly string[];
+  /**
+   * Conditions of the commit, such as a lock's `fence`. If one fails, the call writes nothing and
+   * rejects without a retry. Each counts as two keys toward `--max-txn-ops`.
+   *
+   * @default {none}
+   */
+  readonly when?: readonly Comparison[];
 }
 
 /** The result of {@linkcode transact}. */
@@ -64,6 +72,7 @@ export interface Transacted<T> {
  * @throws {KvorumError} `DEADLINE_EXCEEDED` if no attempt commits within `deadlineMs` or, without
  * that option, if it conflicts for the client's `deadlineMs` while no other call of the client
  * commits to the contended keys
+ * @throws {KvorumError} `FAILED_PRECONDITION` if a condition of `when` fails
  * @throws {OutcomeUnknownError} if the commit may have been applied but no response arrived
  *
  * @example Transfer money
@@ -88,7 +97,10 @@ export function transact<T>(
   checkClient(client);
   const transacting = withWaitLimits(client, options, null, async (signal) => {
     checkFunction(apply, "second argument");
-    const { isolation } = checkCallOptions(options, { isolation: "any", prefetch: "any" });
+    const checked = checkCallOptions(options, { isolation: "any", prefetch: "any", when: "any" });
+    const { isolation } = checked;
+    // Safety: the missing fence of a lock that is not held must not make the commit unconditional.
+    if ("when" in checked) checkConditions(checked.when);
     if (isolation !== undefined && !ISOLATIONS.includes(isolation)) {
       throw invalidArgument("isolation", isolation, ISOLATIONS.join(" or "));
     }
@@ -100,6 +112,11 @@ export function transact<T>(
     }
   });
   return asWholeWrite(client, transacting);
+}
+
+function checkConditions(when: unknown): void {
+  if (Array.isArray(when) && when.every((condition) => condition?.wire !== undefined)) return;
+  throw invalidArgument("when", when, "an array of conditions, such as [held.fence]");
 }
 
 /**
@@ -120,7 +137,7 @@ const REREAD_BYTES_MAX = 4_194_304;
 async function attemptUntilCommitted<T>(
   client: KvorumClient,
   apply: (memory: TransactionalMemory) => T | Promise<T>,
-  { isolation = "serializable-snapshot", prefetch = [], deadlineMs }: TransactOptions,
+  { isolation = "serializable-snapshot", prefetch = [], when = [], deadlineMs }: TransactOptions,
   turn: Turn,
   signal: AbortSignal,
 ): Promise<Transacted<T>> {
@@ -150,7 +167,7 @@ async function attemptUntilCommitted<T>(
     let contended = turn.contended(attempt.guardedWrites);
     if (contended.length === 0) {
       const commitMs = Math.min(client.deadlineMs, Math.max(COMMIT_MS_MIN, timeLeftMs()));
-      const outcome = await asOperation("transact", () => attempt.commit(commitMs));
+      const outcome = await asOperation("transact", () => attempt.commit(when, commitMs));
       if (outcome.succeeded) {
         turn.committed(attempt.guardedWrites);
         return { value: value as T, revision: outcome.revision, attempts };
@@ -362,21 +379,29 @@ class StmAttempt implements TransactionalMemory {
   /**
    * Commits the writes unless there is a conflict. After one, it returns the current values of
    * `keysToReread`.
+   * @throws {KvorumError} if one of the caller's conditions fails
    */
-  async commit(deadlineMs: number): Promise<
+  async commit(when: readonly Comparison[], deadlineMs: number): Promise<
     | { readonly succeeded: true; readonly revision: number }
     | { readonly succeeded: false; readonly snapshot: Snapshot }
   > {
     const keys = this.keysToReread;
+    const recheck = when.length === 0 ? [] : [nested(when, [])];
     // No signal: once the commit is sent, the caller needs its outcome.
     const outcome = await this.#client.txn()
-      .when(...this.#conditions())
+      .when(...when, ...this.#conditions())
       .do(...[...this.#writes.values()].map(({ operation }) => operation), ...this.#operations)
-      .otherwise(...keys.map((key) => op.get(key)))
+      .otherwise(...keys.map((key) => op.get(key)), ...recheck)
       .commit({ deadlineMs });
     const { succeeded, revision, results } = outcome;
     if (succeeded) return { succeeded, revision };
-    return { succeeded, snapshot: toSnapshot(keys, revision, results) };
+    if ((results[keys.length] as NestedResult | undefined)?.succeeded === false) {
+      throw new KvorumError(
+        "FAILED_PRECONDITION",
+        "transact wrote nothing: a condition of its option when has failed, such as a lock's fence",
+      );
+    }
+    return { succeeded, snapshot: toSnapshot(keys, revision, results as (KeyValue | null)[]) };
   }
 
   /** The keys that it writes, unless it cannot conflict. */
