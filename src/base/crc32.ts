@@ -5,7 +5,7 @@
 
 /** Shorter input is processed byte by byte, because creating a word view costs as much. */
 const WORDS_FROM_BYTES = 48;
-const IEEE_TABLES: readonly Int32Array[] = makeTables(0xedb88320);
+const IEEE_TABLES: readonly Int32Array[] = /* @__PURE__ */ makeTables(0xedb88320);
 const CASTAGNOLI_TABLES: readonly Int32Array[] = /* @__PURE__ */ makeTables(0x82f63b78);
 
 function makeTables(polynomial: number): Int32Array[] {

@@ -108,6 +108,8 @@ function otherCalls(client) {
     (it) => K.mirror(client, client, it),
     (it) => K.semaphore(client, "s", it, () => {}),
     (it) => K.lead(client, "e", it, () => {}),
+    (it) => K.ownPartitions(client, "p", it, () => {}),
+    (it) => K.liveOwners(client, "p", it),
     (it) => K.work(client, "q", it, () => {}),
     (it) => K.work(queue, it, () => {}),
     (it) => K.schedule(client, "s", it, () => {}),

@@ -33,6 +33,9 @@ const HOLDERS = {
   "a shared lock": (client, run) => lock(client, "job", { ttlSeconds, mode: "shared" }, run),
   "semaphore()": (client, run) => kvorum.semaphore(client, "job", { ttlSeconds, permits: 2 }, run),
   "lead()": untilOnce((client, options, run) => kvorum.lead(client, "job", options, run)),
+  "ownPartitions()": untilOnce((client, options, run) =>
+    kvorum.ownPartitions(client, "job", { ...options, count: 1 }, run)
+  ),
   "work()": untilOnce(async (client, options, run) => {
     await new Queue(client, "queue").enqueue("1");
     await work(client, "queue", options, run);

@@ -147,6 +147,17 @@ for (const featureLevel of [5, 7]) {
   });
 }
 
+test("a worker waits for its next partition", async (it) => {
+  const stop = new AbortController();
+  let promotedMs: number | null = null;
+  const options = { count: 1, ttlSeconds, signal: stop.signal };
+  await kvorum.ownPartitions(await it.client(), "rooms", options, () => {
+    if (promotedMs === null) promotedMs = it.switchOver();
+    else stop.abort();
+  });
+  it.assertWaitedTtl(promotedMs!);
+});
+
 test("a leasing write that was the first to notice is acknowledged late", async (it) => {
   const cached = kvorum.leasing(await it.client(), "cache/", { ttlSeconds });
   await cached.put("price", "7");

@@ -17,6 +17,7 @@ import { MACHINE_MUTANTS } from "./machine_mutants.ts";
 import { MEMBER_MUTANTS } from "./member_mutants.ts";
 import { NET_MUTANTS } from "./net_mutants.ts";
 import { ORDERED_APPEND_MUTANTS } from "./ordered_append_mutants.ts";
+import { PARTITION_MUTANTS } from "./partition_mutants.ts";
 import { PEERS_MUTANTS } from "./peers_mutants.ts";
 import { PEERS_SEARCH_MUTANTS } from "./peers_search_mutants.ts";
 import { RAFT_MUTANTS } from "./raft_mutants.ts";
@@ -66,6 +67,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...ORDERED_APPEND_MUTANTS,
   ...LOCK_MUTANTS,
   ...LOCK_QUEUE_MUTANTS,
+  ...PARTITION_MUTANTS,
   ...LOG_HISTORY_MUTANTS,
   ...CLOUDFLARE_MUTANTS,
   ...GUARD_MUTANTS,

@@ -1,0 +1,309 @@
+/**
+ * One call of `ownPartitions`. In each of its sessions, it follows the group's keys with one watch,
+ * and starts or stops tasks until it owns its share.
+ *
+ * A task claims a partition, runs the function once, releases the partition, and pauses. Each run
+ * thus has a new fencing token, which shuts out the late writes of the run before it.
+ */
+import { backoffMs } from "../../../base/backoff.ts";
+import { handOut } from "../../../platform/options.ts";
+import { pause, retrying } from "../../../platform/wait.ts";
+import { warnOnce } from "../../../platform/warnings.ts";
+import {
+  isAbortOf,
+  type LinkedSignal,
+  linkSignals,
+  NO_REASON,
+  withSignals,
+} from "../../calls/signals.ts";
+import type { KvorumClient } from "../../client.ts";
+import { SESSION_RETRY_MS } from "../../limits.ts";
+import { Live } from "../live/live.ts";
+import { checkEntry, entryDeletedError, fenceOf, type HeldEntry } from "../locks/entry_check.ts";
+import { isStoreFull } from "../server_errors.ts";
+import { type Fenced, type HoldOptions, isTransient, runInSessions } from "../sessions/hold.ts";
+import { untilMayHold } from "../sessions/hold_off.ts";
+import { type Session, SessionLostError } from "../sessions/session.ts";
+import { aborted } from "../wait.ts";
+import { assignmentOf } from "./assignment.ts";
+import { Entries, type Group } from "./entries.ts";
+import { rootOf, Roster } from "./roster.ts";
+
+/** The pause before a worker claims the same partition again. It grows with each failure. */
+const RERUN = { minMs: 250, maxMs: 10_000 };
+
+/** The argument of the function that runs for one partition. */
+export interface Owned extends Fenced {
+  /** The partition's number, from 0 to `count - 1`. */
+  readonly partition: number;
+  /**
+   * Aborts when the partition must move, when it is lost, or when the worker stops. Unless it is
+   * lost, `fence` holds until the function ends.
+   */
+  readonly signal: AbortSignal;
+}
+
+/** The caller's functions. */
+export interface Handlers {
+  run(owned: Owned): void | Promise<void>;
+  onError(error: unknown, owned: Owned): void | Promise<void>;
+}
+
+/** The worker's state in one session. */
+interface Term {
+  readonly session: Session;
+  readonly entries: Entries;
+  readonly roster: Roster;
+  /** Aborts when all functions must end. */
+  readonly draining: AbortSignal;
+  /** Aborts when the session ends, which releases its remaining entries. */
+  readonly over: AbortSignal;
+  /** The runs of the function that have not ended. */
+  readonly runs: Set<Promise<void>>;
+}
+
+/** The work on one partition. */
+interface Task {
+  /** Aborts once the task no longer counts toward the worker's share. */
+  readonly stop: LinkedSignal;
+  /** Set once its claim has succeeded. */
+  token: number | null;
+}
+
+/** Owns a share of a group's partitions. */
+export class PartitionWorker {
+  readonly #client: KvorumClient;
+  readonly #group: Group;
+  readonly #handlers: Handlers;
+  readonly #stop = linkSignals();
+  /** Safety: a task outlasts its session until its function ends, so no partition runs twice. */
+  readonly #tasks = new Map<number, Task>();
+  readonly #taskEnds = new Set<Promise<void>>();
+  /** How many tasks of each partition have failed in a row. */
+  readonly #failureCounts = new Map<number, number>();
+  #term: Term | null = null;
+  #isRebalanceDue = false;
+  #hasJoined = false;
+  #failure: { readonly error: unknown } | null = null;
+
+  constructor(client: KvorumClient, group: Group, handlers: Handlers) {
+    this.#client = client;
+    this.#group = group;
+    this.#handlers = handlers;
+  }
+
+  /** Works until the signal aborts or the client closes, and every function has ended. */
+  async run({ ttlSeconds, signal }: Omit<HoldOptions, "deadlineMs">): Promise<void> {
+    const { clock, prng } = this.#client;
+    await withSignals([signal, this.#stop.signal], async (signal) => {
+      const options = { signal, ...ttlSeconds !== undefined && { ttlSeconds } };
+      const serve = () => runInSessions(this.#client, options, (...args) => this.#serve(...args));
+      await retrying(serve, async (error, retries) => {
+        if (!this.#hasJoined || !isStoreFull(error)) throw error;
+        warnOfFullStore();
+        await pause(clock, backoffMs(RERUN, retries, prng), signal);
+      }).catch((error) => this.#fail(error));
+    });
+    await Promise.all(this.#taskEnds);
+    if (this.#failure !== null) throw this.#failure.error;
+  }
+
+  /** Drains the worker, whose call then rejects. */
+  #fail(error: unknown): void {
+    this.#failure ??= { error };
+    this.#stop.abort();
+  }
+
+  async #serve(session: Session, signal: AbortSignal): Promise<void> {
+    const entries = new Entries(session, this.#group);
+    await entries.join(signal);
+    this.#hasJoined = true;
+    const draining = linkSignals(signal);
+    const over = linkSignals(session.lost);
+    const term: Term = this.#term = {
+      session,
+      entries,
+      roster: new Roster(this.#group.name),
+      draining: draining.signal,
+      over: over.signal,
+      runs: new Set(),
+    };
+    try {
+      await this.#follow(term);
+    } catch (error) {
+      draining.abort(error);
+      throw error;
+    } finally {
+      this.#term = null;
+      // The others take each partition as soon as its function has ended.
+      const leaving = this.#persist(term, () => entries.leave(over.signal))
+        .catch((error) => isAbortOf(error, over.signal) || this.#fail(error));
+      // Safety: ending the session would admit the next owners beside the running functions.
+      await Promise.race([Promise.all(term.runs), aborted(over.signal)]);
+      over.abort(NO_REASON);
+      for (const linked of [draining, over]) linked.release();
+      await leaving;
+    }
+  }
+
+  /** Rebalances after each change, and lists the worker again if its key is deleted. */
+  async #follow({ session, entries, roster, draining: signal }: Term): Promise<never> {
+    const range = { prefix: rootOf(this.#group.name) };
+    const view = await Live.followChanges(this.#client, range, (_keys, update) => {
+      roster.apply(update);
+      this.#scheduleRebalance();
+      return roster.workers.includes(session.lease);
+    }, { signal });
+    try {
+      for (;;) {
+        await view.until((isListed) => !isListed, { signal });
+        await entries.join(signal).catch((error) => {
+          if (error instanceof SessionLostError || !isPassing(error, signal)) throw error;
+        });
+        await pause(this.#client.clock, SESSION_RETRY_MS, signal);
+        signal.throwIfAborted();
+      }
+    } finally {
+      view.close();
+    }
+  }
+
+  #scheduleRebalance(): void {
+    if (this.#isRebalanceDue) return;
+    this.#isRebalanceDue = true;
+    Promise.resolve().then(() => {
+      this.#isRebalanceDue = false;
+      if (this.#term?.draining.aborted === false) this.#rebalance(this.#term);
+    }).catch((error) => this.#fail(error));
+  }
+
+  #rebalance(term: Term): void {
+    const { roster, session: { lease } } = term;
+    const active: Task[] = [];
+    for (const [partition, task] of this.#tasks) {
+      const { stop, token } = task;
+      if (stop.signal.aborted) continue;
+      const isSeen = token !== null && roster.revision >= token;
+      if (isSeen && roster.owners.get(partition)?.token !== token) stop.abort(entryDeletedError());
+      else active.push(task);
+    }
+    // A claim whose outcome was unknown has left an entry without a task.
+    for (const partition of roster.partitionsOf(lease)) {
+      if (this.#tasks.has(partition)) continue;
+      const entry = roster.owners.get(partition)!;
+      this.#start(term, partition, () => this.#release(term, entry)).stop.abort(NO_REASON);
+    }
+    const assignment = assignmentOf(roster, lease);
+    if (assignment === null) return;
+    const { share, toClaim } = assignment;
+    // The newest tasks give way, because they have the least state to move.
+    for (const { stop } of active.slice(share)) {
+      stop.abort(new DOMException("The partition moves to another worker", "AbortError"));
+    }
+    const claimable = toClaim.filter((partition) => !this.#tasks.has(partition));
+    for (const partition of claimable.slice(0, Math.max(0, share - active.length))) {
+      this.#start(term, partition, (task) => this.#own(term, partition, task));
+    }
+  }
+
+  /** Starts a task. Its pause at the end also gives the view time to show its release. */
+  #start(term: Term, partition: number, work: (task: Task) => Promise<void>): Task {
+    const { clock, prng } = this.#client;
+    const task: Task = { stop: linkSignals(term.draining), token: null };
+    this.#tasks.set(partition, task);
+    const ended = work(task).catch((error) => {
+      if (isAbortOf(error, term.over)) return;
+      if (isStoreFull(error)) this.#countFailure(partition);
+      if (!isPassing(error, task.stop.signal)) this.#fail(error);
+    }).then(async () => {
+      task.stop.abort(NO_REASON);
+      task.stop.release();
+      this.#scheduleRebalance();
+      const retries = Math.max(0, (this.#failureCounts.get(partition) ?? 0) - 1);
+      await withSignals([term.draining], (it) => pause(clock, backoffMs(RERUN, retries, prng), it));
+      this.#tasks.delete(partition);
+      this.#taskEnds.delete(ended);
+      this.#scheduleRebalance();
+    });
+    this.#taskEnds.add(ended);
+    return task;
+  }
+
+  async #own(term: Term, partition: number, task: Task): Promise<void> {
+    const { session, entries, runs } = term;
+    await untilMayHold(session, task.stop.signal);
+    const entry = await entries.claim(partition, term.over);
+    if (entry === null) return;
+    task.token = entry.token;
+    this.#scheduleRebalance();
+    // The view usually reports a delete sooner, but a watch can stall while renewals succeed.
+    const check = checkEntry(session, entry, { interrupts: false });
+    check.lost.addEventListener("abort", () => task.stop.abort(check.lost.reason));
+    const isWanted = !check.lost.aborted && !task.stop.signal.aborted;
+    // Safety: the process may have been suspended while the response was on its way. The response
+    // may also have reported a failover, after which an earlier owner may still run.
+    if (isWanted && session.isLive && session.holdOffMs === 0) {
+      const run = this.#runOnce(partition, entry, task.stop);
+      runs.add(run);
+      await run;
+      runs.delete(run);
+    }
+    check.stop();
+    await this.#release(term, entry);
+  }
+
+  /** Calls the function, and reports its error. Never rejects. */
+  async #runOnce(
+    partition: number,
+    entry: HeldEntry,
+    stop: LinkedSignal,
+  ): Promise<void> {
+    const { clock } = this.#client;
+    const { run, onError } = this.#handlers;
+    const { key, token } = entry;
+    const { signal } = stop;
+    const owned = handOut({ partition, signal, token, key, fence: fenceOf(entry) });
+    const startMs = clock.nowMs();
+    try {
+      await run(owned);
+    } catch (error) {
+      try {
+        if (!isAbortOf(error, signal)) await onError(error, owned);
+      } catch (thrown) {
+        this.#fail(thrown);
+      }
+    }
+    const wasHealthy = signal.aborted || clock.nowMs() - startMs >= RERUN.maxMs;
+    if (wasHealthy) this.#failureCounts.delete(partition);
+    else this.#countFailure(partition);
+    stop.abort(NO_REASON);
+  }
+
+  #countFailure(partition: number): void {
+    this.#failureCounts.set(partition, (this.#failureCounts.get(partition) ?? 0) + 1);
+  }
+
+  #release(term: Term, entry: HeldEntry): Promise<void> {
+    return this.#persist(term, () => term.entries.release(entry, term.over));
+  }
+
+  /** Repeats an idempotent write through an outage, until the session ends. */
+  #persist({ over }: Term, write: () => Promise<void>): Promise<void> {
+    return retrying(write, async (error) => {
+      over.throwIfAborted();
+      if (!isPassing(error, over)) throw error;
+      await withSignals([over], (ended) => pause(this.#client.clock, SESSION_RETRY_MS, ended));
+    });
+  }
+}
+
+/** Whether a worker outlasts an error. If a full store ended it, every worker would end in turn. */
+function isPassing(error: unknown, ended: AbortSignal): boolean {
+  if (!isStoreFull(error)) return isTransient(error, ended);
+  warnOfFullStore();
+  return true;
+}
+
+function warnOfFullStore(): void {
+  warnOnce("the store is full, so free partitions have no owner until it has room");
+}
