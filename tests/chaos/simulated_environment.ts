@@ -14,7 +14,7 @@
  *   has both.
  * - Users, HTTP and the search for the leader: the Raft simulator's programs have them.
  * - The workloads outside `BASIC_WORKLOADS`: they are too heavy for many seeds, and run on every
- *   real host.
+ *   real host. `partition_simulation.ts` adds its own workload.
  */
 import { MultiplexServer } from "../support/multiplex_server.ts";
 import { KvorumClient } from "../../src/client/client.ts";

@@ -9,6 +9,7 @@ import { Jobs } from "./jobs.ts";
 import { Journaled } from "./journaled.ts";
 import { KvAccounts } from "./kv_accounts.ts";
 import { Mirror } from "./mirror.ts";
+import { Partitions } from "./partitions.ts";
 import { Reminders } from "./reminders.ts";
 import { RuleChanges } from "./rule_changes.ts";
 import { Workloads } from "./workloads.ts";
@@ -104,9 +105,18 @@ export const WRITE_ORDER: Workload = {
   prepare: inProcesses(2, "order", () => new WriteOrder()),
 };
 
+/** It has a simulator of its own, in `partition_simulation.ts`. */
+export const PARTITIONS: Workload = {
+  name: "partitions",
+  guarantees: ["A partition has one owner, tokens rise, and the load evens out when faults end"],
+  progress: ["checkpoints"],
+  prepare: ({ env, truth, findings }) => new Partitions(env, truth, findings),
+};
+
 /** Every workload of the contract. */
 export const WORKLOADS: readonly Workload[] = [
   ...BASIC_WORKLOADS,
+  PARTITIONS,
   {
     name: "openKv",
     guarantees: ["An atomic operation of `openKv` is applied whole and once"],

@@ -23,6 +23,7 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
     (await import("../host/embedded/simulation/restore_simulation.ts")).RESTORE,
   "clients": async () => (await import("../chaos/simulated_environment.ts")).CLIENTS,
   "late-requests": async () => (await import("../chaos/simulated_environment.ts")).LATE_REQUESTS,
+  "partitions": async () => (await import("../chaos/partition_simulation.ts")).PARTITION_OWNERS,
   "tabs": async () => (await import("../host/browser/simulation/simulation.ts")).TABS,
   "pages": async () => (await import("../simulator/pages/simulation.ts")).PAGES,
   "jobs": async () => {
