@@ -36,6 +36,11 @@ export class MeteredCluster implements AsyncDisposable {
     return this;
   }
 
+  /** The calls and streams that all clients have started. */
+  get requestCount(): number {
+    return this.#requests;
+  }
+
   readonly meter: Meter = () => ({
     serverMs: this.#cluster.members.reduce((sum, { pid }) => sum + cpuMs(pid), 0),
     requests: this.#requests,
