@@ -1,13 +1,17 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import {
   connect,
   FetchTransport,
+  liveOwners,
+  ownPartitions,
   PriorityQueue,
   Queue,
   rateLimit,
   schedule,
+  transact,
   work,
 } from "../../src/entries/client.ts";
+import { aborted } from "../../src/client/recipes/wait.ts";
 import { openStore } from "../../src/host/serverless/mod.ts";
 import { until } from "../support/until.ts";
 import { ETCD, LocalCluster } from "../support/local_cluster.ts";
@@ -54,6 +58,42 @@ async function useRecipes(client, largeBytes) {
     (await client.leases.list()).map((id) => client.leases.state(id)),
   );
   assertEquals(states.filter(({ ttlSeconds }) => ttlSeconds === 7_777).length, 1);
+  await usePartitions(client);
+}
+
+/** Each partition lists its owners in a fenced checkpoint, while two workers come and go. */
+async function usePartitions(client) {
+  const count = 120;
+  const start = (value: string) => {
+    const stop = new AbortController();
+    const options = {
+      count,
+      value,
+      signal: stop.signal,
+      onError: (error) => Promise.reject(error),
+    };
+    const done = ownPartitions(client, "p", options, async ({ partition, signal, fence }) => {
+      const key = `owners/${partition}`;
+      const earlier = (await client.get(key))?.text() ?? "";
+      runCount++;
+      await aborted(signal);
+      await transact(client, (memory) => memory.put(key, earlier + value), { when: [fence] });
+    });
+    return () => (stop.abort(), done);
+  };
+  let runCount = 0;
+  await using owners = await liveOwners(client, "p");
+  const stopA = start("a");
+  await until(() => runCount === count);
+  await assertRejects(() => ownPartitions(client, "p", { count: 2 }, () => {}), Error, "use 120");
+  const stopB = start("b");
+  await until(() => runCount === 1.5 * count);
+  await stopA();
+  await until(() => runCount === 2 * count);
+  await owners.until((values) => values.every((value) => value === "b"));
+  await stopB();
+  const { kvs } = await client.range({ prefix: "owners/" });
+  assertEquals(kvs.map((kv) => kv.text()), Array(count).fill("ab"));
 }
 
 Deno.test("recipes work on etcd", { ignore: lacks("etcd") }, async () => {
