@@ -95,7 +95,7 @@ Deno.test("The dashboard's editor", { ignore: lacks("chromium") }, async (t) => 
 
   await t.step("asks for the expiry of a deleted key that it restores", async () => {
     await open("keys?key=leased&view=history");
-    await page.getByRole("button", { name: /^Revision \d+ again/ }).click();
+    await page.getByRole("button", { name: /^Revision \d+ \(expires\) again/ }).click();
     await button("Revert to this version").click();
     assert(await isUnchosen());
     await pictures("restore");

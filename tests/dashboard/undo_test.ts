@@ -6,12 +6,18 @@ import {
   keepChanges,
   Lock,
   op,
+  Queue,
   Roles,
   Session,
   Users,
-} from "../../src/client/mod.ts";
-import { Queue } from "../../src/extras/jobs/queue.ts";
+} from "../../src/entries/client.ts";
+import { ctl } from "../../src/server/cli/ctl.ts";
+import { FakeTerminal } from "../server/cli/fake_terminal.ts";
+import { copySite } from "../support/built_site.ts";
+import { freePorts } from "../support/free_ports.ts";
+import { ServerProcess } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
 import { axeViolations, isTooWide } from "./page_checks.ts";
 import { servedDashboard } from "./served_dashboard.ts";
 import "../support/no_warnings.ts";
@@ -181,6 +187,30 @@ Deno.test("The dashboard helps to undo mistakes", { ignore: lacks("chromium") },
     await open("locks?name=deploy%20");
     await page.getByRole("table", { name: "deploy", exact: true }).getByText("Holder").waitFor();
     await pictures("lock_pasted");
+  });
+
+  await t.step("a journal shows a restore", async () => {
+    const [directory, site] = [tempDirectory(), tempDirectory()];
+    const [file, dataDir] = [`${directory}/backup`, `--data-dir=${directory}/data`];
+    for (const args of [["save", file, "--endpoints", dashboard.url], ["restore", file, dataDir]]) {
+      const terminal = new FakeTerminal();
+      assertEquals(await ctl(["snapshot", ...args], terminal), 0, terminal.stderr);
+    }
+    await copySite(site);
+    const [url, peerUrl] = freePorts(2).map((port) => `http://127.0.0.1:${port}`);
+    await using restored = new ServerProcess("default", url, [
+      dataDir,
+      `--dashboard=${site}`,
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--listen-peer-urls=${peerUrl}`,
+    ]);
+    restored.start();
+    await restored.line("serving client traffic");
+    await page.goto(`${url}/#keys?prefix=flags/&view=changes`);
+    await shows(/Restored from a backup. Changes after revision \d+ were lost/);
+    await pictures("journal_restore");
+    await open("keys");
   });
 
   const [roles, users] = [new Roles(client), new Users(client)];
