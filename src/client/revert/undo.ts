@@ -3,7 +3,7 @@ import { REQUEST_BYTES_MAX } from "../../base/limits.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import type { KeyRange } from "../kv/key_range.ts";
 import { requestPast, type RevertPlan } from "./plan.ts";
-import type { RevertResult } from "./revert.ts";
+import type { RevertResult } from "./result.ts";
 
 /** The most that a key takes in a request or in a journal's entry, besides its name and value. */
 const KEY_OVERHEAD_BYTES = 40;
