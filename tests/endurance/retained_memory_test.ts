@@ -13,6 +13,7 @@ import {
 import { create } from "../../src/proto/codec.ts";
 import { WatchCreateRequest, WatchRequest, WatchResponse } from "../../src/proto/watch.ts";
 import { retainedBytes } from "../support/heap.ts";
+import { sized } from "../support/size.ts";
 import { type Host, HOSTS } from "./hosts.ts";
 
 const KEY_COUNT = 40;
@@ -103,7 +104,8 @@ async function visit(host: Host, writer: KvorumClient): Promise<void> {
   }
 }
 
-for (const [name, open] of Object.entries(HOSTS)) {
+// The hosts share the code that holds events, so the gate leaves all but one to the full run.
+for (const [name, open] of Object.entries(HOSTS).slice(0, sized(1, Infinity))) {
   Deno.test(`The heap of ${name} stays level over ${ROUNDS} times its data`, async () => {
     await using stack = new AsyncDisposableStack();
     const host = await open(stack);
