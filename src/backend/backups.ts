@@ -11,8 +11,8 @@ export interface ListedBackup {
   /** The store's revision. */
   readonly revision: number;
   /**
-   * Identifies the data that it continues. A store that has lost its data starts a new history,
-   * even if it keeps its cluster ID. Null if the backup's name has no history.
+   * Identifies its lineage. A store that has lost its data starts a new lineage of backups,
+   * even if it keeps its cluster ID. Null if the backup's name has no lineage.
    */
   readonly history: string | null;
   /**

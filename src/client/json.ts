@@ -1,6 +1,9 @@
 /** Converts values to JSON without losing their contents. */
 
-/** A type that JSON leaves as it is. */
+/**
+ * A type that JSON leaves as it is.
+ * @internal
+ */
 type PlainJson =
   | string
   | number

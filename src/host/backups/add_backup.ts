@@ -14,7 +14,7 @@ import { type BackupFacts, type BackupFile, supersedes, type Writer } from "./ba
 import { checkedSnapshot, type OnProgress } from "./checked_snapshot.ts";
 import type { Destination } from "./destination.ts";
 import type { FileContent } from "./file_content.ts";
-import { historyOf, storagesOf } from "./histories.ts";
+import { lineageOf, storagesOf } from "./lineages.ts";
 import { expiredBackups, type Retention } from "./retention.ts";
 
 /** A backup's final bytes, which no longer depend on the store. */
@@ -110,7 +110,7 @@ function factsOf(
   const present = history();
   const storages = present === null ? [] : storagesOf(present);
   const own = storages.length === 0 ? null : { storages, writer };
-  const continued = historyOf(earlier, { clusterId, origin: own });
+  const continued = lineageOf(earlier, { clusterId, origin: own });
   const inherited = continued.findLast(({ origin }) => origin !== null)?.origin?.storages[0];
   return {
     timeMs: wallMs(),
@@ -127,15 +127,15 @@ async function deleteExpired(
   added: BackupFile,
   retention: Retention,
 ): Promise<string[]> {
-  const history = historyOf(await destination.list(), added);
+  const lineage = lineageOf(await destination.list(), added);
   const deleted: string[] = [];
-  for (const { name } of expiredBackups(history, added, retention)) {
+  for (const { name } of expiredBackups(lineage, added, retention)) {
     // A lock that keeps this backup keeps the later ones too.
     if (!await destination.delete(name)) break;
     deleted.push(name);
   }
   // A draft that is newer than the previous backup may belong to a member that is still writing.
-  const previous = history.findLast((file) => supersedes(added, file));
+  const previous = lineage.findLast((file) => supersedes(added, file));
   if (previous === undefined) return deleted;
   return [...deleted, ...await destination.deleteDraftsBefore(previous)];
 }

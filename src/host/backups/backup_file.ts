@@ -16,7 +16,7 @@ export type Writer = "automatic" | "manual";
 export interface Origin {
   /**
    * Checksums of storage IDs, in eight hexadecimal digits each. The first is inherited from the
-   * previous backup and identifies the history. The others are those of the present members.
+   * previous backup and identifies the lineage. The others are those of the present members.
    */
   readonly storages: readonly string[];
   readonly writer: Writer;
@@ -30,7 +30,7 @@ export interface BackupFacts {
   readonly revision: number;
   /** Null for a backup that was taken below feature level 7. */
   readonly origin: Origin | null;
-  /** Whether its revision is lower than that of the previous backup of its history. */
+  /** Whether its revision is lower than that of the previous backup of its lineage. */
   readonly followsRestart: boolean;
   readonly isEncrypted: boolean;
 }
@@ -88,7 +88,7 @@ export function isFuture(timeMs: number, wallMs: number): boolean {
 }
 
 /**
- * Whether `newer` can stand in for `older`, if both are of one history. The time alone does not
+ * Whether `newer` can stand in for `older`, if both are of one lineage. The time alone does not
  * show that, because a cluster can lose writes and keep its ID.
  */
 export function supersedes(newer: BackupFacts, older: BackupFacts): boolean {

@@ -10,7 +10,7 @@ import { pause, waitAtMost } from "../../platform/wait.ts";
 import { BackupAttempts, type BackupSettings, type Need } from "./backup_attempts.ts";
 import type { BackupFile } from "./backup_file.ts";
 import { BackupMonitor } from "./backup_monitor.ts";
-import { listedBackup } from "./histories.ts";
+import { listedBackup } from "./lineages.ts";
 import type { BackupHost, HostBackups } from "./plan.ts";
 
 /** A host looks up to this share of the interval late, so that usually one takes the backup. */

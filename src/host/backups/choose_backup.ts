@@ -1,7 +1,7 @@
 import { CommandError } from "../../base/command_error.ts";
 import { formatId } from "../../base/ids.ts";
 import { type BackupFile, CLOCK_SKEW_MS_MAX, isFuture } from "./backup_file.ts";
-import { historiesOf } from "./histories.ts";
+import { lineagesOf } from "./lineages.ts";
 
 /**
  * The backup that a user who names only a destination must mean: the newest one.
@@ -21,8 +21,8 @@ export function chooseBackup(
   locationOf: (name: string) => string,
 ): BackupFile | null {
   const current = successorAmong(listed) ?? listed;
-  const histories = historiesOf(current).map(withoutSimultaneous);
-  const candidates = histories.flatMap((files) => {
+  const lineages = lineagesOf(current).map(withoutSimultaneous);
+  const candidates = lineages.flatMap((files) => {
     const highest = files.reduce((best, file) => file.revision >= best.revision ? file : best);
     const lastBeforeRestarts = files.filter((_, at) => files[at + 1]?.followsRestart ?? true);
     const lastOfPast = files.findLast(({ timeMs }) => !isFuture(timeMs, wallMs));
@@ -34,11 +34,11 @@ export function chooseBackup(
   const clusterCount = new Set(current.map(({ clusterId }) => clusterId)).size;
   const cause = clusterCount > 1
     ? `the destination has backups of ${clusterCount} clusters`
-    : histories.length > 1
-    ? `the destination has ${histories.length} histories, as after a cluster has restarted empty`
+    : lineages.length > 1
+    ? `the destination has ${lineages.length} lineages, as after a cluster has restarted empty`
     : hasFuture
     ? "a backup is dated in the future, so its writer's clock or this machine's is wrong"
-    : lastBeforeNames(histories[0]) !== undefined
+    : lastBeforeNames(lineages[0]) !== undefined
     ? "the backups from below feature level 7 may be of a cluster that has since restarted empty"
     : "a backup has a lower revision than an earlier one, as after a cluster has restarted empty";
   const lines = candidates.map((file) => `  ${locationOf(file.name)} (${describeBackup(file)})`);
@@ -65,9 +65,9 @@ function successorAmong(listed: readonly BackupFile[]): readonly BackupFile[] | 
  * together, and read their clocks in another order than their snapshots. After a loss of writes,
  * the later writer would have seen the earlier backup, and recorded a restart.
  */
-function withoutSimultaneous(history: readonly BackupFile[]): BackupFile[] {
+function withoutSimultaneous(lineage: readonly BackupFile[]): BackupFile[] {
   const kept: BackupFile[] = [];
-  for (const file of history) {
+  for (const file of lineage) {
     const last = kept.at(-1);
     const isSimultaneous = last !== undefined && !file.followsRestart &&
       file.revision < last.revision && file.timeMs - last.timeMs <= CLOCK_SKEW_MS_MAX;
@@ -77,7 +77,7 @@ function withoutSimultaneous(history: readonly BackupFile[]): BackupFile[] {
 }
 
 /**
- * The last backup whose name has no history, if only a cron job's backup follows it. A cluster that
+ * The last backup whose name has no lineage, if only a cron job's backup follows it. A cluster that
  * was raised to level 7 then looks like one that restarted empty at that level. A host that backs
  * itself up would have recorded a restart.
  */

@@ -11,7 +11,7 @@ import type { BackupFile } from "./backup_file.ts";
 import { BackupSchedule } from "./backup_schedule.ts";
 import { chooseBackup, describeBackup } from "./choose_backup.ts";
 import type { OpenDestination } from "./destination.ts";
-import { listedBackup } from "./histories.ts";
+import { listedBackup } from "./lineages.ts";
 import type { BackupHost, BackupPlan, HostBackups } from "./plan.ts";
 
 const INTERVAL_MS = { least: 1_000, default: 3_600_000 };

@@ -3,7 +3,7 @@ import { type BackupFile, supersedes } from "./backup_file.ts";
 
 const DAY_MS = 86_400_000;
 
-/** How many backups of one history and one writer stay. */
+/** How many backups of one lineage and one writer stay. */
 export interface Retention {
   /** The number of newest backups. */
   readonly newest: number;
@@ -27,16 +27,16 @@ export const DEFAULT_RETENTION: Retention = { newest: 48, days: 30 };
  * successor with at least its revision. Only days that have a backup count, so neither an outage
  * nor a clock that jumps ahead expires the daily ones.
  *
- * @param history The backups whose history `added` continues, oldest first.
+ * @param lineage The backups whose lineage `added` continues, oldest first.
  */
 export function expiredBackups(
-  history: readonly BackupFile[],
+  lineage: readonly BackupFile[],
   added: BackupFile,
   retention: Retention,
 ): BackupFile[] {
-  const own = [...history.filter((it) => supersedes(added, it) && isPrunedBy(added, it)), added];
+  const own = [...lineage.filter((it) => supersedes(added, it) && isPrunedBy(added, it)), added];
   const days = new Set([...new Set(own.map(dayOf))].reverse().slice(0, retention.days));
-  const restarts = history.filter(({ followsRestart }) => followsRestart);
+  const restarts = lineage.filter(({ followsRestart }) => followsRestart);
   const firsts = firstOfEach(own, retention.intervalMs).slice(-retention.newest);
   return own.filter((file, at) => {
     if (own.length - at <= retention.newest || firsts.includes(file)) return false;

@@ -4,7 +4,7 @@ import { historyOf } from "../../../src/api/services/history.ts";
 import { MemberError } from "../../../src/backend/errors.ts";
 import { backupFile, backupsAmong } from "../../../src/host/backups/backup_file.ts";
 import { BackupSchedule } from "../../../src/host/backups/backup_schedule.ts";
-import { storagesOf } from "../../../src/host/backups/histories.ts";
+import { storagesOf } from "../../../src/host/backups/lineages.ts";
 import { DirectoryDestination } from "../../../src/server/serve/backups/directory_destination.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { TurningClock } from "../../support/manual_clock.ts";
@@ -218,8 +218,8 @@ Deno.test("BackupSchedule backs up at once beside another history of its cluster
     await member.asleep();
   }
   for (const member of [old, emptied]) await member.pass(0.5);
-  const histories = old.files().map(({ origin }) => origin.storages[0]);
-  assertEquals([histories.length, new Set(histories).size], [2, 2]);
+  const lineages = old.files().map(({ origin }) => origin.storages[0]);
+  assertEquals([lineages.length, new Set(lineages).size], [2, 2]);
 });
 
 Deno.test("BackupSchedule links a new member's storage to the history at once", async () => {

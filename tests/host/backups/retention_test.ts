@@ -2,7 +2,7 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { type BackupFile, backupsAmong } from "../../../src/host/backups/backup_file.ts";
 import { chooseBackup } from "../../../src/host/backups/choose_backup.ts";
-import { historyOf } from "../../../src/host/backups/histories.ts";
+import { lineageOf } from "../../../src/host/backups/lineages.ts";
 import { DEFAULT_RETENTION, expiredBackups } from "../../../src/host/backups/retention.ts";
 import { backupAt, HOUR_MS, named, restartAt } from "./snapshots.ts";
 
@@ -21,7 +21,7 @@ function afterAdding(files: BackupFile[], retention = DEFAULT_RETENTION): Backup
   let kept: BackupFile[] = [];
   for (const file of files) {
     kept = sorted([...kept, file]);
-    const expired = expiredBackups(historyOf(kept, file), file, retention);
+    const expired = expiredBackups(lineageOf(kept, file), file, retention);
     kept = kept.filter((it) => !expired.includes(it));
   }
   return kept;

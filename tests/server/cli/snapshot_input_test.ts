@@ -188,7 +188,7 @@ Deno.test("kvorum snapshot status refuses a large identity, and names an armored
   }
 });
 
-Deno.test("kvorum snapshot list shows the histories, between which a restore does not choose", async () => {
+Deno.test("kvorum snapshot list shows the lineages, between which a restore does not choose", async () => {
   const dir = tempDirectory();
   const saved = [];
   // The last has the same cluster ID as the first, and has passed its revision.

@@ -83,8 +83,8 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: "a restore takes the histories of one cluster ID for one",
-    file: "host/backups/histories.ts",
+    name: "a restore takes the lineages of one cluster ID for one",
+    file: "host/backups/lineages.ts",
     search: "next && linked.get(next.storages[0])",
     replace: "null",
     caughtBy: [

@@ -21,7 +21,7 @@ import {
   type WrittenBackup,
 } from "../../../host/backups/destination.ts";
 import type { FileContent } from "../../../host/backups/file_content.ts";
-import { historyOf } from "../../../host/backups/histories.ts";
+import { lineageOf } from "../../../host/backups/lineages.ts";
 import { PLATFORM_PRNG as prng } from "../../../platform/prng.ts";
 import type { Bucket } from "../bucket.ts";
 import { S3Bucket } from "../s3_bucket.ts";
@@ -146,7 +146,7 @@ export class BucketDestination implements Destination {
     // A lock may end later for the markers than for their object.
     const marked = [...this.#names].map((name) => name.replace(/\.(un)?verified$/, ""))
       .filter((name) => this.#isHidden(name) || !this.#names.has(name));
-    const drafts = historyOf(backupsAmong([...new Set(marked)]), backup);
+    const drafts = lineageOf(backupsAmong([...new Set(marked)]), backup);
     const deleted: string[] = [];
     for (const { name } of drafts.filter((draft) => supersedes(backup, draft))) {
       if (this.#isHidden(name)) {

@@ -1,5 +1,5 @@
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
-import { listedBackup } from "../../../host/backups/histories.ts";
+import { listedBackup } from "../../../host/backups/lineages.ts";
 import { openDestination } from "../../serve/backups/open_destination.ts";
 import type { Command, Invocation } from "../command.ts";
 
@@ -41,8 +41,8 @@ export const LIST_COMMAND: Command = {
   usage: "DESTINATION",
   help: "List the backups in a directory or a bucket",
   description: "Shows the verified backups, oldest first, without reading them. A cluster that " +
-    "has lost its data starts a new history, even if it keeps its ID. A backup that was taken " +
-    "below feature level 7 names no history and no writer. Pass a FILE to snapshot restore.",
+    "has lost its data starts a new lineage, even if it keeps its ID. The column HISTORY names " +
+    "the lineage. Old backups name no lineage and no writer. Pass a FILE to snapshot restore.",
   examples: [["List a directory's backups", "kvorum snapshot list backups"]],
   isOffline: true,
   run: list,

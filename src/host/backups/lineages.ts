@@ -1,5 +1,5 @@
 /**
- * Tells apart the histories of one cluster ID. A cluster that restarts empty keeps its ID and may
+ * Tells apart the lineages of one cluster ID. A cluster that restarts empty keeps its ID and may
  * pass its old revision, but all of its storages are new.
  */
 import type { ListedBackup } from "../../backend/backups.ts";
@@ -10,7 +10,7 @@ import type { BackupFacts, BackupFile } from "./backup_file.ts";
 /** A name lists at most this many members, so that it fits every file system. */
 const STORAGES_MAX = 5;
 
-/** What decides the history of a backup. */
+/** What decides the lineage of a backup. */
 export type Lineage = Pick<BackupFacts, "clusterId" | "origin">;
 
 /** The storages that a backup's name lists. They are the lowest, so that all members agree. */
@@ -20,13 +20,13 @@ export function storagesOf({ members }: History): string[] {
 }
 
 /**
- * Groups backups by history, and keeps their order. Two are of one history if a chain of common
+ * Groups backups by lineage, and keeps their order. Two are of one lineage if a chain of common
  * storages connects them. A name without storages joins the next backup of its cluster that has
  * some, as after the feature level was raised, or else the last one.
  *
  * @param listed Oldest first.
  */
-export function historiesOf<T extends Lineage>(listed: readonly T[]): T[][] {
+export function lineagesOf<T extends Lineage>(listed: readonly T[]): T[][] {
   return [...Map.groupBy(listed, ({ clusterId }) => clusterId).values()].flatMap((files) => {
     const linked = linkStorages(files);
     let next = files.findLast(({ origin }) => origin !== null)?.origin;
@@ -38,11 +38,11 @@ export function historiesOf<T extends Lineage>(listed: readonly T[]): T[][] {
   });
 }
 
-/** The backups whose history a store or a further backup continues, oldest first. */
-export function historyOf(listed: readonly BackupFile[], next: Lineage): BackupFile[] {
+/** The backups whose lineage a store or a further backup continues, oldest first. */
+export function lineageOf(listed: readonly BackupFile[], next: Lineage): BackupFile[] {
   const own = { clusterId: next.clusterId, origin: next.origin };
-  const history = historiesOf([...listed, own]).find((files) => files.includes(own))!;
-  return history.slice(0, -1) as BackupFile[];
+  const lineage = lineagesOf([...listed, own]).find((files) => files.includes(own))!;
+  return lineage.slice(0, -1) as BackupFile[];
 }
 
 /** A backup as the library and `kvorum snapshot list` show it. */
