@@ -91,7 +91,9 @@ export class Partitions {
     await Promise.all(this.#pending);
     for (const [partition, { tokens, writes }] of this.#histories.entries()) {
       for (const { token, revision } of writes) {
-        const later = tokens.find((other) => other > token && other <= revision);
+        // A restore undoes the owners that followed its backup, and revives the entry before them.
+        const floor = revision > this.restoredRevision ? this.restoredRevision : 0;
+        const later = tokens.find((other) => other > Math.max(token, floor) && other <= revision);
         if (later === undefined) continue;
         this.#findings.report(`partition ${partition}: token ${token} wrote after token ${later}`);
       }
