@@ -111,6 +111,26 @@ export const RECIPE_ROWS: Table = {
       { gives: "few" },
     ],
   ],
+  ownPartitions: [
+    ["a store", ({ client }) => K.ownPartitions({ client }, "p", { count: 2 }, () => {}), OWNER],
+    ["no options", ({ client }) => K.ownPartitions(client, "p", () => {}), { fails: "options" }],
+    [
+      "a generator",
+      ({ client }) => K.ownPartitions(client, "p", { count: 2 }, generator),
+      GENERATOR,
+    ],
+  ],
+  liveOwners: [
+    ["a store", ({ client }) => K.liveOwners({ client }, "p"), OWNER],
+    ["an undefined name", ({ client }) => K.liveOwners(client), { fails: "name" }],
+    ["a numeric ID", async ({ client }) => {
+      await using owners = await K.liveOwners(client, "p");
+      return owners.of(17);
+    }, { fails: "Invalid text" }],
+  ],
+  partitionOf: [["an undefined text", () => K.partitionOf(undefined, 8), {
+    fails: "Invalid text",
+  }]],
   leaderOf: [["an undefined name", ({ client }) => K.leaderOf(client), { fails: "name" }]],
   DoubleBarrier: [
     ["no count", ({ client }) => K.DoubleBarrier.enter(client, "b"), { fails: "Invalid count" }],
