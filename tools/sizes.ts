@@ -2,17 +2,17 @@
 import { say } from "./say.ts";
 
 /** The release that {@linkcode RELEASED_BYTES} describes. */
-const RELEASE = "0.15.0";
+const RELEASE = "0.16.0";
 
 /** Each size in bytes. Scripts are bundled and minified, and compressed with gzip unless noted. */
 export const RELEASED_BYTES = {
-  "the whole client": 117_659,
-  "the browser replica's worker": 85_685,
-  "a page with connect() and lock()": 40_606,
-  "that page with Brotli": 35_969,
-  "that page, built by Vite from the package": 39_185,
-  "the guide's slim Worker": 292_367,
-  "the npm install without Deno, uncompressed": 13_087_952,
+  "the whole client": 126_750,
+  "the browser replica's worker": 87_897,
+  "a page with connect() and lock()": 42_651,
+  "that page with Brotli": 37_705,
+  "that page, built by Vite from the package": 40_825,
+  "the guide's slim Worker": 297_702,
+  "the npm install without Deno, uncompressed": 13_686_484,
 } as const;
 
 /** A row of the table. */
