@@ -29,6 +29,7 @@ import {
   targetOf,
   truncationOf,
 } from "./files.ts";
+import { warn } from "../../../../platform/warnings.ts";
 import { scrub } from "./scrub.ts";
 import { requireFlock } from "./flock.ts";
 import { LockFile } from "./lock_file.ts";
@@ -177,13 +178,18 @@ export class FileDriver implements SoleSqlDriver {
     await this.#retryWhileBusy(() => this.#whileLocked("write", () => this.#scrub()));
   }
 
-  /** Does nothing without room for a copy, because `shrink` is also how a full disk recovers. */
+  /** Only warns without room for a copy, because `shrink` is also how a full disk recovers. */
   #scrub(): void {
     const connection = this.#connection!;
     try {
       this.#run(connection, "write", () => scrub(connection));
     } catch (error) {
       if (!mayLackRoom(error)) throw error;
+      warn(
+        `defragment has not erased the deleted data: ${
+          messageOf(error)
+        }; free space, and repeat it`,
+      );
     }
   }
 
