@@ -4,8 +4,7 @@ import { COLUMNS } from "./meter.ts";
 import { Rig } from "./rig.ts";
 import { sized } from "../support/size.ts";
 
-const PAGE = new URL("README.md", import.meta.url);
-const GENERATED = /(?<=<!-- deno-fmt-ignore -->\n).*/s;
+const TABLE = new URL("costs.txt", import.meta.url);
 /** The multiples of its usual size at which each case runs. */
 const FACTORS = sized([1], [1, 10]);
 
@@ -29,10 +28,8 @@ Deno.test("the table of costs is current", async (t) => {
     const cells = COLUMNS.map((name) => costs.map((it) => figure(name, it[name])).join(" / "));
     table += rowOf([call, dimension, FACTORS.map((factor) => factor * size).join(" / "), ...cells]);
   }
-  if (Deno.env.has("KVORUM_REWRITE_COSTS")) {
-    Deno.writeTextFileSync(PAGE, Deno.readTextFileSync(PAGE).replace(GENERATED, () => table));
-  }
-  const [committed] = GENERATED.exec(Deno.readTextFileSync(PAGE))!;
+  if (Deno.env.has("KVORUM_REWRITE_COSTS")) Deno.writeTextFileSync(TABLE, table);
+  const committed = Deno.readTextFileSync(TABLE);
   const expected = sized(committed.replaceAll(/ \/ \d+/g, ""), committed);
   assertEquals(table, expected, "if the change is intended, run: deno task costs:rewrite");
 });
