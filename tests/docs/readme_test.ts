@@ -14,6 +14,15 @@ Deno.test("README.md: the examples that need no outside program print what it sh
   assertEquals(await runPage(examples, DENO, tempDirectory()), []);
 });
 
+Deno.test("README.md: two copies of the first program share one count", async () => {
+  const [{ text }] = examplesOf(ROOT, "README.md");
+  const cwd = tempDirectory();
+  Deno.writeTextFileSync(`${cwd}/report.mjs`, text);
+  const args = ["run", "-qA", `--config=${ROOT}/deno.json`, "report.mjs"];
+  const outputs = await Promise.all([1, 2].map(() => run(Deno.execPath(), args, { cwd })));
+  assertEquals(outputs.sort(), ["report 1\n", "report 2\n"]);
+});
+
 Deno.test("the README's three members form a cluster that requires a login", async () => {
   const ports = freePorts(3);
   const section = Deno.readTextFileSync(`${ROOT}/README.md`).split("## Embed a cluster")[1]
@@ -21,7 +30,7 @@ Deno.test("the README's three members form a cluster that requires a login", asy
   const blockOf = (language) => section.split(`\`\`\`${language}\n`)[1].split("\n```")[0];
   const directory = tempDirectory();
   Deno.writeTextFileSync(`${directory}/member.mjs`, blockOf("js"));
-  const commands = blockOf("sh").split("\n").map((line) => line.split(" ").slice(4));
+  const commands = blockOf("sh").split("\n").map((line) => line.split(" ").slice(1));
   const put = commands.pop();
 
   await using stack = new AsyncDisposableStack();
