@@ -64,13 +64,23 @@ const CAUSE_DEPTH_MAX = 8;
 /** The names and codes that libraries give an abort, such as `AbortError` and `ERR_CANCELED`. */
 const ABORT_NAME = /abort|cancel/i;
 
-/** Whether an error only reports that the signal has aborted, possibly wrapped by a library. */
-export function isAbortOf(error: unknown, signal: AbortSignal): boolean {
-  if (!signal.aborted) return false;
-  for (let depth = 0; depth < CAUSE_DEPTH_MAX && error !== undefined; depth++) {
-    const { name, code, cause } = Object(error);
-    if (error === signal.reason || ABORT_NAME.test(`${name} ${code}`)) return true;
-    error = cause;
+/** An error, and the errors that it wraps. */
+function causesOf(error: unknown): unknown[] {
+  const causes = [];
+  for (; causes.length < CAUSE_DEPTH_MAX && error !== undefined; error = Object(error).cause) {
+    causes.push(error);
   }
-  return false;
+  return causes;
+}
+
+/** Whether an error is the reason of an aborted signal, or wraps it. */
+export function isReasonOf(error: unknown, signal: AbortSignal): boolean {
+  return signal.aborted && causesOf(error).includes(signal.reason);
+}
+
+/** Whether an error only reports that the signal has aborted, possibly in a library's own way. */
+export function isAbortOf(error: unknown, signal: AbortSignal): boolean {
+  if (isReasonOf(error, signal)) return true;
+  return signal.aborted &&
+    causesOf(error).map(Object).some(({ name, code }) => ABORT_NAME.test(`${name} ${code}`));
 }

@@ -17,7 +17,7 @@ export interface OwnPartitionsOptions extends Omit<HoldOptions, "deadlineMs"> {
    */
   readonly value?: string;
   /**
-   * Receives each error of the function, except the abort of its signal. If it throws, the worker
+   * Receives each error of the function, except its signal's reason. If it throws, the worker
    * drains, and the call rejects with that error.
    *
    * @default {logs to the console}

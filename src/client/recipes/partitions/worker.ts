@@ -6,11 +6,13 @@
  * thus has a new fencing token, which shuts out the late writes of the run before it.
  */
 import { backoffMs } from "../../../base/backoff.ts";
+import type { Stoppable } from "../../../base/clock.ts";
 import { handOut } from "../../../platform/options.ts";
 import { pause, retrying } from "../../../platform/wait.ts";
 import { warnOnce } from "../../../platform/warnings.ts";
 import {
   isAbortOf,
+  isReasonOf,
   type LinkedSignal,
   linkSignals,
   NO_REASON,
@@ -82,7 +84,7 @@ export class PartitionWorker {
   /** How many tasks of each partition have failed in a row. */
   readonly #failureCounts = new Map<number, number>();
   #term: Term | null = null;
-  #isRebalanceDue = false;
+  #rebalanceTimer: Stoppable | null = null;
   #hasJoined = false;
   #failure: { readonly error: unknown } | null = null;
 
@@ -105,6 +107,7 @@ export class PartitionWorker {
       }).catch((error) => this.#fail(error));
     });
     await Promise.all(this.#taskEnds);
+    this.#rebalanceTimer?.stop();
     if (this.#failure !== null) throw this.#failure.error;
   }
 
@@ -168,13 +171,17 @@ export class PartitionWorker {
     }
   }
 
+  /** Why a timer: a rebalance scans all tasks, and thousands can end in one turn of timers. */
   #scheduleRebalance(): void {
-    if (this.#isRebalanceDue) return;
-    this.#isRebalanceDue = true;
-    Promise.resolve().then(() => {
-      this.#isRebalanceDue = false;
-      if (this.#term?.draining.aborted === false) this.#rebalance(this.#term);
-    }).catch((error) => this.#fail(error));
+    if (this.#term === null) return;
+    this.#rebalanceTimer ??= this.#client.clock.after(0, () => {
+      this.#rebalanceTimer = null;
+      try {
+        if (this.#term?.draining.aborted === false) this.#rebalance(this.#term);
+      } catch (error) {
+        this.#fail(error);
+      }
+    });
   }
 
   #rebalance(term: Term): void {
@@ -268,7 +275,8 @@ export class PartitionWorker {
       await run(owned);
     } catch (error) {
       try {
-        if (!isAbortOf(error, signal)) await onError(error, owned);
+        // A last checkpoint follows the abort, so an error that only sounds like one is a failure.
+        if (!isReasonOf(error, signal)) await onError(error, owned);
       } catch (thrown) {
         this.#fail(thrown);
       }

@@ -152,12 +152,14 @@ test("a function that fails or returns runs again after a growing backoff", asyn
 });
 
 test("onError gets a failed last checkpoint, but not the signal's abort", async (it) => {
+  const failures = ["no checkpoint", { code: "ECONNABORTED" }, { name: "TransactionCanceled" }];
   const run = async ({ signal, partition }) => {
     await aborted(signal);
-    throw partition === 0 ? "no checkpoint" : signal.reason;
+    if (partition === 3) throw new Error("wrapped", { cause: signal.reason });
+    throw failures[partition] ?? signal.reason;
   };
   await (await it.join("a", { run })).drain();
-  assertEquals(it.errors, ["no checkpoint"]);
+  assertEquals(it.errors, failures);
 });
 
 test("an error of onError drains the worker, and rejects its call", async (it) => {
