@@ -27,6 +27,7 @@ import { openStore } from "../../../src/host/serverless/mod.ts";
 import { TestCluster } from "../../../src/testing/mod.ts";
 import { take } from "../../client/transport_suite.ts";
 import { until } from "../../support/until.ts";
+import { captureWarnings } from "../../support/warnings.ts";
 import { GuardedMember, PASSWORD } from "../users.ts";
 
 const cartOf = (name: string): Permission[] => [
@@ -236,6 +237,37 @@ Deno.test("Bearers share no lease, and a subject keeps its own across tokens", a
   await denied(() => lock(ann, "cart/bob/lock", () => "held"));
   const reader = await issueToken(site.app, { permissions: cartOf("ann").slice(0, 1) });
   await denied(() => new Leases(site.bearer(reader.token)).grant(60));
+});
+
+Deno.test("A bearer's first lock outlasts a connection that loses its requests", async () => {
+  await using site = await setUp();
+  let channel;
+  await using ann = connect(() => channel = site.dial(), { token: await site.tokenOf("ann") });
+  await ann.get("cart/ann/a");
+  let isSent = false;
+  channel.send = () => isSent = true;
+  const locking = lock(ann, "cart/ann/lock", () => ann.range({ prefix: "cart/ann/lock/" }));
+  await until(() => isSent);
+  channel.close(4503, "lost");
+  assertEquals((await locking).count, 1);
+});
+
+Deno.test("A bearer whose lock fails in an outage gets no warning afterwards", async () => {
+  using warnings = captureWarnings();
+  await using site = await setUp();
+  let isDown = true;
+  const dial = () => {
+    const channel = site.dial();
+    if (isDown) channel.close(4503, "down");
+    return channel;
+  };
+  await using ann = connect(dial, { token: await site.tokenOf("ann"), deadlineMs: 100 });
+  await assertRejects(() => lock(ann, "cart/ann/lock", () => {}), KvorumError);
+  // The first attempt to revoke the lease fails meanwhile.
+  await assertRejects(() => ann.get("cart/ann/a"), KvorumError);
+  isDown = false;
+  await until(() => ann.shutdown.releases.size === 0);
+  assertEquals(warnings.lines.filter((line) => line.includes("cannot release")), []);
 });
 
 Deno.test("Bearers that send the same request identity get their own writes and responses", async () => {
