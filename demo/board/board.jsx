@@ -1,15 +1,17 @@
 import { useConnection, usePresence } from "@kvorum/kvorum/react";
-import { useEffect, useState } from "react";
+import { useState } from "react";
 import { z } from "zod";
-import { Card, dropTarget, UnsavedCard } from "./card.jsx";
+import { Card, UnsavedCard } from "./card.jsx";
+import { Column } from "./column.jsx";
 import { useDrafts } from "./drafts.js";
 import { Editor } from "./editor.jsx";
 import { Form } from "./form.jsx";
 import { COLUMNS } from "./layout.js";
 import { useCards } from "./use_cards.js";
+import { useEdits } from "./use_edits.js";
 import { useNewCards } from "./use_new_cards.js";
 
-const Person = z.object({ user: z.string(), locked: z.string().nullable() });
+const Person = z.object({ user: z.string(), editing: z.string().nullable() });
 const STATES = {
   connecting: "Connecting",
   connected: "Live",
@@ -17,53 +19,35 @@ const STATES = {
   closed: "Closed: reload the page",
 };
 
+/** Keeps the reason that it first had, because a hook's error changes with the next write. */
+function Failure({ text, reason, onDismiss }) {
+  const [firstReason] = useState(reason);
+  return (
+    <p role="alert">
+      {text}: {firstReason} <button type="button" onClick={onDismiss}>Dismiss</button>
+    </p>
+  );
+}
+
 export function Board({ client, user }) {
-  const [open, setOpen] = useState(null);
-  const [locked, setLocked] = useState(null);
   const { value: state } = useConnection(client);
   const isLive = state === "connected";
-  const cards = useCards(client, isLive);
+  const cards = useCards(client);
   const { unsent, add } = useNewCards(client, user, cards.titles, isLive);
-  const [drafts, setDraft] = useDrafts(user, "edit/");
+  const edits = useEdits(user, cards, add);
   const [fields, setField] = useDrafts(user, "field/");
-  const isDeleted = (name) => cards.isLoaded && !cards.titles.has(name) && !cards.pending.has(name);
-  const orphans = [...drafts].filter(([name]) => isDeleted(name));
-  const reason = (error) => isLive ? error.message : "the server cannot be reached";
-  const presence = usePresence(client, "board/people", { user, locked });
+  const orphans = [...edits.texts].filter(([name]) => cards.isDeleted(name) && name !== edits.open);
+  const reason = (error) => isLive ? error?.message ?? "try again" : "the server cannot be reached";
+  const presence = usePresence(client, "board/people", { user, editing: edits.open });
   const people = presence.value.flatMap(({ metadata }) => Person.safeParse(metadata).data ?? []);
-
-  useEffect(() => {
-    if (open !== null) document.getElementById(`${open}/title`)?.focus();
-  }, [open]);
-
-  function close(name) {
-    setDraft(name, null);
-    setOpen((current) => current === name ? null : current);
-  }
+  const namesOf = (some) => isLive ? [...new Set(some.map((it) => it.user))] : [];
 
   const renderCard = (name) => (
     <Card
       key={name}
-      name={name}
-      cards={cards}
-      draft={drafts.get(name)}
-      editingUser={isLive && people.find((it) => it.locked === name)?.user}
-      onEdit={() => open === name ? close(name) : setOpen(name)}
-      onDelete={async () => await cards.remove(name) && close(name)}
-    >
-      {open === name && (
-        <Editor
-          client={client}
-          name={name}
-          user={user}
-          text={drafts.get(name) ?? cards.titles.get(name)}
-          isReadOnly={locked !== name || cards.pending.has(name)}
-          onType={(text) => setDraft(name, text)}
-          onLock={setLocked}
-          onSave={async (title, lock) => await cards.rename(name, title, lock) && close(name)}
-        />
-      )}
-    </Card>
+      {...{ name, cards, edits }}
+      editingUsers={namesOf(people.filter((it) => it.editing === name))}
+    />
   );
 
   return (
@@ -71,10 +55,17 @@ export function Board({ client, user }) {
       <header>
         <p role="status" className={state}>
           {STATES[state]}
-          {isLive && `: ${[...new Set(people.map((it) => it.user))].join(", ")}`}
+          {isLive && `: ${namesOf(people).join(", ")}`}
         </p>
         {cards.readError && <p role="alert">Cannot read the board: {cards.readError.message}</p>}
-        {cards.writeError && <p role="alert">Your change failed: {reason(cards.writeError)}</p>}
+        {cards.failures.map(({ id, text, hook }) => (
+          <Failure
+            key={id}
+            text={text}
+            reason={reason(cards.errors[hook])}
+            onDismiss={() => cards.dismiss(id)}
+          />
+        ))}
       </header>
       <Form
         label="New card"
@@ -85,42 +76,32 @@ export function Board({ client, user }) {
       />
       <div className="columns" aria-busy={cards.isMoving}>
         {COLUMNS.map((heading, column) => (
-          <section
-            key={heading}
-            id={`column-${column}`}
-            tabIndex={-1}
-            aria-label={heading}
-            {...dropTarget(cards, column)}
-          >
-            <h2>{heading}</h2>
-            <ul>
-              {cards.columns[column].map(renderCard)}
-              {column === 0 &&
-                unsent.map((card) => (
-                  <UnsavedCard
-                    key={card.name}
-                    {...card}
-                    note={card.error ? `Not saved yet: ${reason(card.error)}` : "Not saved yet."}
-                    action="Retry"
-                  />
-                ))}
-              {column === 0 && orphans.map(([name, title]) => (
-                <UnsavedCard
-                  key={`draft of ${name}`}
-                  title={title}
-                  note="The card that you were editing was deleted."
-                  action="Add again"
-                  retry={() => {
-                    if (title.trim() !== "") add(title.trim());
-                    close(name);
-                  }}
-                  discard={() => close(name)}
-                />
-              ))}
-            </ul>
-          </section>
+          <Column key={heading} {...{ column, cards, renderCard }}>
+            {column === 0 && unsent.map((card) => (
+              <UnsavedCard
+                key={card.name}
+                {...card}
+                note={card.error ? `Not saved yet: ${reason(card.error)}` : "Not saved yet."}
+                action="Retry"
+              />
+            ))}
+            {column === 0 && orphans.map(([name, title]) => (
+              <UnsavedCard
+                key={name}
+                title={title}
+                note="The card that you were editing was deleted."
+                action="Add again"
+                retry={() => edits.addAgain(name)}
+                discard={() => edits.close(name)}
+              />
+            ))}
+          </Column>
         ))}
       </div>
+      {/* Inside its card, the field would lose its caret at a move, and vanish at a deletion. */}
+      {edits.open !== null && (
+        <Editor key={edits.open} name={edits.open} {...{ client, user, cards, edits, reason }} />
+      )}
     </>
   );
 }

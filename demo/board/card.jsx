@@ -1,22 +1,14 @@
 import { COLUMNS } from "./layout.js";
 
-const DRAG_TYPE = "application/x-board-card";
+export const DRAG_TYPE = "application/x-board-card";
 
 /** The second click of a double click would hit the card that has taken this one's place. */
 const firstClick = (action) => (event) => event.detail <= 1 && action();
 
-/** The properties of an element that puts a dropped card above the card `next`, or else last. */
-export const dropTarget = (cards, column, next) => ({
-  onDragOver: (event) => event.dataTransfer.types.includes(DRAG_TYPE) && event.preventDefault(),
-  onDrop(event) {
-    event.stopPropagation();
-    const name = event.dataTransfer.getData(DRAG_TYPE);
-    if (cards.titles.has(name) && name !== next) cards.move(name, column, next);
-  },
-});
-
-export function Card({ name, cards, draft, editingUser, onEdit, onDelete, children: editor }) {
+export function Card({ name, cards, edits, editingUsers }) {
   const title = cards.titles.get(name);
+  const draft = edits.texts.get(name);
+  const isOpen = edits.open === name;
   const column = cards.columns.findIndex((names) => names.includes(name));
   const names = cards.columns[column];
   const row = names.indexOf(name);
@@ -26,22 +18,23 @@ export function Card({ name, cards, draft, editingUser, onEdit, onDelete, childr
     { sign: "↓", way: "down", isPossible: row < names.length - 1, to: [column, names[row + 2]] },
     { sign: "→", way: "right", isPossible: column < COLUMNS.length - 1, to: [column + 1] },
   ];
+  async function remove() {
+    if (confirm(`Delete "${title}"?`) && await cards.remove(name)) edits.close(name);
+  }
   return (
     <li
       id={name}
       tabIndex={-1}
       aria-busy={cards.pending.has(name)}
-      draggable={!editor}
+      aria-current={isOpen}
+      draggable
       onDragStart={(event) => event.dataTransfer.setData(DRAG_TYPE, name)}
-      {...dropTarget(cards, column, name)}
     >
       <span>{title}</span>
-      {editingUser && <small>{editingUser} is editing</small>}
-      {draft !== undefined && !editor && <small>Your unsaved title: {draft}</small>}
-      <button type="button" onClick={firstClick(onEdit)}>{editor ? "Cancel" : "Edit"}</button>
-      <button type="button" onClick={() => confirm(`Delete "${title}"?`) && onDelete()}>
-        Delete
-      </button>
+      {editingUsers.map((user) => <small key={user}>{user} is editing</small>)}
+      {draft !== undefined && !isOpen && <small>Your unsaved title: {draft}</small>}
+      <button type="button" onClick={() => edits.edit(name)}>Edit</button>
+      <button type="button" onClick={remove}>Delete</button>
       <div className="moves">
         {moves.map(({ sign, way, isPossible, to }) => (
           <button
@@ -56,7 +49,6 @@ export function Card({ name, cards, draft, editingUser, onEdit, onDelete, childr
           </button>
         ))}
       </div>
-      {editor}
     </li>
   );
 }

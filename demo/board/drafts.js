@@ -13,7 +13,10 @@ function subscribe(listener) {
 export const draftItems = (user, kind = "") =>
   Object.keys(localStorage).filter((item) => item.startsWith(prefixOf(user) + kind)).sort();
 
-/** Returns a map of the drafts of one kind, and a function that sets one. Null drops it. */
+/**
+ * Returns a map of the drafts of one kind, a function that sets one (null drops it), and a function
+ * that reads one as it is now, for use after an `await`.
+ */
 export function useDrafts(user, kind) {
   const prefix = prefixOf(user) + kind;
   const entryOf = (item) => [item.slice(prefix.length), localStorage.getItem(item)];
@@ -27,5 +30,5 @@ export function useDrafts(user, kind) {
     // The browser notifies only the other tabs.
     dispatchEvent(new StorageEvent("storage", { key: prefix + name }));
   }
-  return [new Map(JSON.parse(json)), setDraft];
+  return [new Map(JSON.parse(json)), setDraft, (name) => localStorage.getItem(prefix + name)];
 }

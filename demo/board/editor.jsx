@@ -1,43 +1,88 @@
+import { SessionLostError } from "@kvorum/kvorum";
 import { useLock } from "@kvorum/kvorum/react";
 import { useEffect, useState } from "react";
 import { NOT_BLANK } from "./form.jsx";
 
-export function Editor({ text, isReadOnly, onType, ...props }) {
-  const [attempt, setAttempt] = useState(0);
-  return (
-    <form onSubmit={(event) => event.preventDefault()}>
-      <input
-        id={`${props.name}/title`}
-        name="text"
-        aria-label="New title"
-        value={text}
-        onChange={(event) => onType(event.target.value)}
-        readOnly={isReadOnly}
-        {...NOT_BLANK}
-      />
-      <SaveButton key={attempt} {...props} onRetry={() => setAttempt(attempt + 1)} />
-    </form>
-  );
+/** Requests a lost lock again. That is safe here, because a save also compares the title. */
+function useCardLock(client, name, user) {
+  const [isLost, setLost] = useState(false);
+  const lockName = isLost ? null : name.replace("/cards/", "/locks/");
+  const lock = useLock(client, lockName, { label: user });
+  useEffect(() => setLost(lock.error instanceof SessionLostError), [lock.error]);
+  return { ...lock, retry: () => setLost(true) };
 }
 
-function SaveButton({ client, name, user, onLock, onSave, onRetry }) {
-  const lockName = name.replace("/cards/", "/locks/");
-  const { value: held, error } = useLock(client, lockName, { label: user });
+/** The field always takes input. Only a save waits, for the lock and for the previous save. */
+export function Editor({ client, name, user, cards, edits, reason }) {
+  const lock = useCardLock(client, name, user);
+  const [queued, setQueued] = useState(null);
+  const [sent, setSent] = useState(null);
+  const [hasFailed, setFailed] = useState(false);
   useEffect(() => {
-    onLock(held && name);
-    return () => onLock(null);
-  }, [held]);
-  if (error) {
-    return (
-      <>
-        <button type="button" onClick={onRetry}>Lock again</button>
-        <p role="alert">You do not hold this card's lock, so your title is not saved yet.</p>
-      </>
-    );
+    if (queued === null || sent !== null || lock.value === null) return;
+    setQueued(null);
+    setSent(queued);
+    edits.save(name, queued, lock.value).then((isStored) => {
+      setSent(null);
+      setFailed(!isStored);
+    });
+  }, [queued, sent, lock.value]);
+
+  const title = cards.titles.get(name);
+  const draft = edits.texts.get(name);
+  const isDeleted = cards.isDeleted(name);
+  const isOutdated = draft !== undefined && title !== undefined &&
+    ![edits.bases.get(name), sent, draft.trim()].includes(title);
+
+  function submit(event) {
+    event.preventDefault();
+    setFailed(false);
+    if (lock.error) lock.retry();
+    if (draft === undefined) edits.close(name);
+    else setQueued(draft.trim());
   }
-  if (held === null) return <p>Waiting for this card's lock…</p>;
-  function save({ target: { form } }) {
-    if (form.reportValidity()) onSave(form.text.value.trim(), held);
+
+  function replace({ target: { form } }) {
+    edits.setBase(name, title);
+    form.requestSubmit();
   }
-  return <button type="submit" onClick={save}>Save</button>;
+
+  function note() {
+    if (isDeleted) return "This card was deleted.";
+    if (isOutdated) return `Not saved: the title has changed to "${title}" since you began.`;
+    if (sent !== null) return "Saving…";
+    if (hasFailed) return `Not saved: ${reason(cards.errors.cards)}`;
+    if (lock.error) return `You can type, but not save yet: ${reason(lock.error)}`;
+    if (lock.value === null) return "You can type. Saving waits for this card's lock.";
+    return `Editing "${title ?? draft}"`;
+  }
+
+  const cancel = () => edits.close(name);
+  return (
+    <form
+      className="editor"
+      data-returns-to={name}
+      aria-busy={queued !== null || sent !== null}
+      onSubmit={submit}
+      onKeyDown={({ key, nativeEvent }) => key === "Escape" && !nativeEvent.isComposing && cancel()}
+    >
+      <p aria-live="polite" className={isDeleted || isOutdated || hasFailed ? "problem" : ""}>
+        {note()}{" "}
+        {/* These do not take the place of Save, which a user may press without looking. */}
+        {isOutdated && <button type="button" onClick={replace}>Replace it</button>}
+        {isDeleted && <button type="button" onClick={() => edits.addAgain(name)}>Add again</button>}
+      </p>
+      <input
+        id="title"
+        name="text"
+        aria-label="New title"
+        autoFocus
+        value={draft ?? title ?? ""}
+        onChange={(event) => edits.type(name, event.target.value)}
+        {...NOT_BLANK}
+      />
+      {!isOutdated && !isDeleted && <button type="submit">{queued ? "Waiting…" : "Save"}</button>}
+      <button type="button" onClick={cancel}>Cancel</button>
+    </form>
+  );
 }

@@ -1,12 +1,19 @@
 import { signOutBrowserReplica } from "@kvorum/kvorum/browser";
 import { draftItems } from "./drafts.js";
 
-const post = (path, body) =>
-  fetch(path, { method: "POST", body, signal: AbortSignal.timeout(5_000) });
+const UNREACHABLE = "The server cannot be reached. Try again in a moment.";
+
+async function post(path, body) {
+  try {
+    return await fetch(path, { method: "POST", body, signal: AbortSignal.timeout(5_000) });
+  } catch (cause) {
+    throw new Error(UNREACHABLE, { cause });
+  }
+}
 
 export async function signIn(user) {
   const response = await post("/sign-in", user);
-  if (!response.ok) throw new Error(await response.text());
+  if (!response.ok) throw new Error(response.status === 400 ? await response.text() : UNREACHABLE);
   localStorage.setItem("user", user);
   location.reload();
 }

@@ -2,104 +2,33 @@
 import { assert, assertEquals } from "@std/assert";
 import { cpSync } from "node:fs";
 import { fetchWhenReady } from "../../tools/release/fetch_when_ready.ts";
-import { run } from "../../tools/release/npm_package.ts";
 import { axeViolations, isTooWide, PHONE, picture } from "../dashboard/page_checks.ts";
 import type { Tab } from "../host/browser/driven_page.ts";
 import { COPY_COUNT } from "../host/browser/life_site.ts";
 import { node, runtimesIgnored } from "../runtimes/runtimes.ts";
-import { ROOT } from "../support/built_once.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { Firefox } from "../support/firefox.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
-import { until } from "../support/until.ts";
 import { WebKit } from "../support/webkit.ts";
-import { webProject } from "./web_project.ts";
-import { expectNoWarnings } from "../support/no_warnings.ts";
+import {
+  buildBoard,
+  DEMO,
+  DRAFTS,
+  FIELD,
+  startInstance,
+  typeInto,
+  userOf,
+} from "./board_fixture.ts";
 
-const DEMO = `${ROOT}/demo/board`;
-const TITLE = 'document.querySelector("li input").value';
-const DRAFTS = 'Object.entries(localStorage).filter(([item]) => item.startsWith("drafts/"))';
+const TITLE = `${FIELD}.value`;
 
 Deno.test("the board's README links to each of its files", () => {
   const readme = Deno.readTextFileSync(`${DEMO}/README.md`);
   const names = Array.from(Deno.readDirSync(DEMO), ({ name }) => name);
   assertEquals(names.filter((name) => !readme.includes(`](${name})`)), ["README.md"]);
 });
-
-/** Starts an instance of the server in `cwd`. Disposing of it kills the process. */
-async function startInstance(
-  project: string,
-  cwd: string,
-  port: number,
-): Promise<AsyncDisposableStack> {
-  await using resources = new AsyncDisposableStack();
-  const child = new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "--quiet", "--unstable-kv", `${project}/server.js`],
-    env: { PORT: `${port}`, ROOT_PASSWORD: "long and secret" },
-    cwd,
-    stderr: "piped",
-  }).spawn();
-  const logged = expectNoWarnings(child.stderr);
-  resources.defer(async () => {
-    child.kill("SIGKILL");
-    await Promise.all([child.status, logged]);
-  });
-  await until(() =>
-    fetch(`http://127.0.0.1:${port}`).then((it) => it.text()).then(Boolean, () => false)
-  );
-  return resources.move();
-}
-
-/** An expression that replaces an input's text, so that React notices it. */
-const typeInto = (
-  input: string,
-  text: string,
-) => `(Reflect.set(HTMLInputElement.prototype, "value", "${text}", ${input}),
-    ${input}.dispatchEvent(new Event("input", { bubbles: true })))`;
-
-/** What a user does in a tab. */
-function userOf(tab: Tab) {
-  /** Waits until an expression is truthy. A script fails while its page reloads. */
-  const waitFor = (expression: string) =>
-    until(() => tab.evaluate(`(async () => !!(${expression}))()`).catch(() => false))
-      .catch(async (cause) => {
-        throw new Error(`${expression}: ${await tab.evaluate("document.body.innerText")}`, {
-          cause,
-        });
-      });
-  const button = (name) =>
-    `[...document.querySelectorAll("button")].find((it) => it.textContent === "${name}" && !it.disabled)`;
-  const press = async (name: string, text?: string) => {
-    await waitFor(button(name));
-    if (text !== undefined) await tab.evaluate(typeInto(`${button(name)}.form.text`, text));
-    await tab.evaluate(`${button(name)}.click()`);
-  };
-  const sees = (text: RegExp) => waitFor(`${text}.test(document.body.innerText)`);
-  const labelled = (label: string) => `document.querySelector('[aria-label="${label}"]')`;
-  const card = (title: string) =>
-    `[...document.querySelectorAll("li")].find((it) => it.firstChild.textContent === "${title}")`;
-  /** Focuses and presses the button of a card whose text is `name`. */
-  const pressOn = async (title: string, name: string) => {
-    const found = `[...${
-      card(title)
-    }.querySelectorAll("button")].find((it) => it.textContent === "${name}")`;
-    await waitFor(found);
-    await tab.evaluate(`(window.confirm = () => true, ${found}.focus(), ${found}.click())`);
-  };
-  /** Waits until the stored cards are these, as in "a,b|c|". */
-  const seesColumns = (expected: string) =>
-    waitFor(`!document.querySelector('[aria-busy="true"]') &&
-      [...document.querySelectorAll("section")].map((column) =>
-        [...column.querySelectorAll("li:not(.unsaved) > span")].map((it) => it.textContent).join()
-      ).join("|") === "${expected}"`);
-  const reload = async () => {
-    await tab.evaluate("void (window.isOld = true, setTimeout(() => location.reload()))");
-    await waitFor("!window.isOld");
-  };
-  return { tab, waitFor, press, pressOn, sees, seesColumns, labelled, card, reload };
-}
 
 /** An expression that tells whether a stored copy contains `text`. */
 const isStored = (text: string) => `await (async () => {
@@ -137,21 +66,21 @@ async function checkBoard(
 
   // The editor that waits gets the title that the holder has saved.
   await bob.press("Edit");
-  await bob.sees(/Save.*Signed in as Bob/s);
+  await bob.sees(/Editing "Plan"/);
   await ann.press("Edit");
   await bob.press("Save", "Plan the launch");
-  await ann.sees(/Save/);
+  await ann.sees(/Editing "Plan the launch"/);
   await ann.waitFor(`${TITLE} === "Plan the launch"`);
-  await ann.tab.evaluate(typeInto('document.querySelector("li input")', "Plan the party"));
+  await ann.tab.evaluate(typeInto(FIELD, "Plan the party"));
   await bob.sees(/Plan the launch\s+Ann is editing/);
   await bob.press("Edit");
   await inspect?.(ann.tab);
   await ann.waitFor(isStored("Plan the launch"));
   await ann.waitFor('(await navigator.serviceWorker.ready).active.state === "activated"');
-  await bob.sees(/Waiting for this card's lock/);
+  await bob.sees(/Saving waits for this card's lock/);
 
   await first.disposeAsync();
-  await ann.sees(/Offline.*You do not hold this card's lock/s);
+  await ann.sees(/Offline/);
   assertEquals(await ann.tab.evaluate(TITLE), "Plan the party");
   await bob.press("Save", "Launch");
   await bob.sees(/Live: Bob\s.*Launch/s);
@@ -191,7 +120,7 @@ async function checkEditing(
   await anil.press("Add", "   ");
   assertEquals(await anil.tab.evaluate('document.querySelectorAll("li").length'), 0);
 
-  // Cards that fail stay, also after a reload, and no error outlasts the outage.
+  // Cards that fail stay, also after a reload, and their errors end with the outage.
   await anil.press("Add", " a ");
   await anil.seesColumns("a||");
   await anil.waitFor(isStored("title"));
@@ -207,8 +136,9 @@ async function checkEditing(
   await anil.tab.evaluate(typeInto(anil.labelled("New card"), ""));
   await anil.pressOn("a", "→");
   await anil.pressOn("b", "Retry");
-  await anil.sees(/Your change failed.*(Retry.*){3}/s);
+  await anil.sees(/Could not move "a".*(Retry.*){3}/s);
   await inspect?.(anil.tab, "offline");
+  await anil.press("Dismiss");
   const unsent = JSON.stringify(await anil.tab.evaluate(DRAFTS));
   await using _restarted = await startInstance(project, cwd, port);
   await anil.sees(/Live/);
@@ -249,8 +179,10 @@ async function checkEditing(
   await anil.seesColumns("E,C|a,b|");
   assertEquals(await anil.tab.evaluate(TITLE), "draft");
   await bob.pressOn("b", "Delete");
-  await anil.sees(/draft\s+The card that you were editing was deleted/);
+  await anil.sees(/This card was deleted/);
   await inspect?.(anil.tab, "deleted");
+  await anil.reload();
+  await anil.sees(/draft\s+The card that you were editing was deleted/);
   await anil.pressOn("draft", "Add again");
   for (const user of [anil, bob]) await user.seesColumns("E,C,draft|a|");
   await inspect?.(anil.tab, "settled");
@@ -288,14 +220,11 @@ async function inspectEditing(page, state: string): Promise<void> {
     await waitFor(`document.activeElement === ${labelled("Move E right")}`);
   }
   const title = (text) => page.locator("li > span").getByText(text, { exact: true });
-  await title("E").dragTo(title("draft"));
+  await title("E").dragTo(title("draft"), { targetPosition: { x: 5, y: 1 } });
   await seesColumns("C,E,draft|a|");
   await page.getByLabel("Move C right").dblclick();
   await seesColumns("E,draft|a,C|");
   await page.getByRole("button", { name: "Edit" }).first().press("Enter");
-  await page.getByRole("button", { name: "Save" }).waitFor();
-  await waitFor('!document.querySelector("li input").readOnly');
-  await page.keyboard.press("End");
   await page.keyboard.type("nd\n");
   await waitFor(`document.activeElement === ${card("End")}`);
 }
@@ -323,12 +252,12 @@ async function checkHotReload(project: string, open: (url: string) => Promise<Ta
   await ann.sees(/Live: Ann/);
   await ann.press("Add", "Plan");
   await ann.press("Edit");
-  await ann.sees(/Save/);
+  await ann.sees(/Editing "Plan"/);
   const path = `${project}/editor.jsx`;
-  Deno.writeTextFileSync(path, Deno.readTextFileSync(path).replace(">Save<", ">Keep<"));
+  Deno.writeTextFileSync(path, Deno.readTextFileSync(path).replace('"Save"', '"Keep"'));
   // A reload would close the editor.
   await ann.press("Keep", "Launch");
-  await ann.sees(/Launch\s+Edit/);
+  await ann.seesColumns("Launch||");
 }
 
 async function checkLayout(page): Promise<void> {
@@ -343,15 +272,7 @@ async function checkLayout(page): Promise<void> {
 Deno.test("The board: two users, a killed instance, a lost lock and an offline reload", {
   ignore: runtimesIgnored || lacks("chromium", "firefox", "webkit", "xvfb"),
 }, async (t) => {
-  const project = await webProject(
-    "@hono/deno",
-    "@vitejs/plugin-react",
-    "react-dom",
-    "vite-plugin-pwa",
-    "zod",
-  );
-  cpSync(DEMO, project, { recursive: true });
-  await run(await node(), ["node_modules/vite/bin/vite.js", "build"], { cwd: project });
+  const project = await buildBoard();
 
   await t.step("in Chromium", async () => {
     await using chromium = await ChromiumPage.open(tempDirectory(), "about:blank");

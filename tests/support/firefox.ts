@@ -26,6 +26,9 @@ const QUIET_START = {
   "ui.prefersReducedMotion": 1,
 };
 
+/** WebDriver's codes for the keys that type no character. */
+const KEY_CODES = { Enter: "\uE007", Escape: "\uE00C", ArrowLeft: "\uE012" };
+
 type Settle = (response: { readonly result?: unknown; readonly message?: string }) => void;
 
 /** A headless Firefox with a fresh profile, driven over its built-in WebDriver BiDi server. */
@@ -126,6 +129,42 @@ class FirefoxTab {
     if (exceptionDetails !== undefined) throw new Error(exceptionDetails.text);
     assert(result !== undefined);
     return JSON.parse(result.value);
+  }
+
+  /** Real key presses, with the methods of Playwright's `keyboard`. */
+  readonly keyboard = {
+    type: (text: string) =>
+      this.#perform(
+        "key",
+        [...text].flatMap((value) => [{ type: "keyDown", value }, { type: "keyUp", value }]),
+      ),
+    press: (key: keyof typeof KEY_CODES) => this.keyboard.type(KEY_CODES[key]),
+  };
+
+  /** Real clicks, with the method of Playwright's `mouse`. */
+  readonly mouse = {
+    click: (x: number, y: number) =>
+      this.#perform("pointer", [
+        { type: "pointerMove", x: Math.round(x), y: Math.round(y) },
+        { type: "pointerDown", button: 0 },
+        { type: "pointerUp", button: 0 },
+      ]),
+  };
+
+  async #perform(type: string, actions: object[]): Promise<void> {
+    const context = this.#context;
+    await this.#command("input.performActions", {
+      context,
+      actions: [{ type, id: type, actions }],
+    });
+  }
+
+  async bringToFront(): Promise<void> {
+    await this.#command("browsingContext.activate", { context: this.#context });
+  }
+
+  async setViewportSize(viewport: { width: number; height: number }): Promise<void> {
+    await this.#command("browsingContext.setViewport", { context: this.#context, viewport });
   }
 
   async close(): Promise<void> {
