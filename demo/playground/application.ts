@@ -5,12 +5,13 @@ const TTL_SECONDS = 15;
 
 /** The state of the application's lock. */
 export interface ApplicationView {
-  readonly isHeld: boolean;
+  /** It is "kept" once a new leader has confirmed it. */
+  readonly state: "awaited" | "held" | "kept" | "lost";
   readonly text: string;
 }
 
 /** The view before the application has reached the cluster. */
-export const STARTING: ApplicationView = { isHeld: false, text: "not acquired yet" };
+export const STARTING: ApplicationView = { state: "awaited", text: "not acquired yet" };
 
 /** Options of {@linkcode runApplication}. */
 export interface ApplicationOptions {
@@ -29,14 +30,14 @@ export async function runApplication(
   try {
     if ((await queryLock(client, "billing", { signal })).holders.length > 0) {
       const text = `awaited: the previous holder's lease expires within ${TTL_SECONDS} s`;
-      onChange({ isHeld: false, text });
+      onChange({ state: "awaited", text });
     }
     await lock(client, "billing", { signal, ttlSeconds: TTL_SECONDS }, async (held) => {
       const ended = new Promise((resolve) => held.signal.addEventListener("abort", resolve));
-      onChange({ isHeld: true, text: `held, with fencing token ${held.token}` });
+      onChange({ state: "held", text: `held, with fencing token ${held.token}` });
       await Promise.race([failover, ended]);
       if (await client.get(held.key, { signal: held.signal }) !== null) {
-        onChange({ isHeld: true, text: `still held, with fencing token ${held.token}` });
+        onChange({ state: "kept", text: `still held, with fencing token ${held.token}` });
       }
       await ended;
       throw held.signal.reason;
@@ -44,6 +45,6 @@ export async function runApplication(
   } catch (error) {
     if (signal.aborted) return;
     if (!(error instanceof KvorumError)) throw error;
-    onChange({ isHeld: false, text: `lost: ${error.message}` });
+    onChange({ state: "lost", text: `lost: ${error.message}` });
   }
 }

@@ -20,6 +20,10 @@ interface Lesson {
   readonly actLabel?: string;
   /** Does the task for the user. */
   readonly act?: (playground: Playground, now: Moment, write: OnWrite) => void | Promise<void>;
+  /** Whether the fault that the lesson explains is present. The lesson begins once it is. */
+  readonly cause?: (now: Moment) => boolean;
+  /** Replaces `task` until then, if that task does not produce the cause. */
+  readonly firstTask?: string;
   /** Whether the expected change has happened since the lesson began. */
   readonly isDone?: (began: Moment, now: Moment) => boolean;
 }
@@ -38,9 +42,10 @@ export const LESSONS: readonly Lesson[] = [
       if (leader !== null) playground.kill(leader.name);
     },
     isDone: (began, now) =>
-      (leaderOf(now)?.term ?? 0) > newestTerm(began) &&
-      now.replicas.some(({ state, term }) =>
-        state === "stopped" && term < (leaderOf(now)?.term ?? 0)
+      // A stopped member keeps the role that it had.
+      now.replicas.some(({ state, role, term }) =>
+        state === "stopped" && role === "leader" && term >= newestTerm(began) &&
+        term < (leaderOf(now)?.term ?? 0)
       ),
   },
   {
@@ -54,7 +59,9 @@ export const LESSONS: readonly Lesson[] = [
   {
     title: "Restart the old leader",
     task: "Start the member that you killed.",
-    why: "It recovers from disk and follows the new leader, which sends it the entries it missed.",
+    why: "It has recovered from disk, and its log matches the leader's again.",
+    cause: (now) => now.replicas.some(({ state }) => state === "stopped"),
+    firstTask: "Every member is running. Kill one, and then start it.",
     act: (playground, now) => {
       for (const { name, state } of now.replicas) if (state === "stopped") playground.start(name);
     },
@@ -69,30 +76,38 @@ export const LESSONS: readonly Lesson[] = [
       const name = (leaderOf(now) ?? running(now)[0])?.name;
       if (name !== undefined) await write(name, "greeting", "hello");
     },
-    isDone: (began, now) => running(now).every(({ revision }) => revision > newestRevision(began)),
+    isDone: (began, now) =>
+      running(now).length > 0 &&
+      running(now).every(({ revision }) => revision > newestRevision(began)),
   },
   {
     title: "Partition the network",
     task: "Draw a line that separates the leader and one follower from the rest.",
-    why:
-      "Two of five are not a quorum, so the old leader cannot commit and steps down. The other " +
-      "three elect a new leader and keep accepting writes.",
+    why: "A minority is not a quorum, so the old leader could not commit and stepped down. The " +
+      "majority elected a new leader, and keeps accepting writes.",
+    cause: (now) => {
+      const leader = leaderOf(now)?.name ?? "";
+      const cuts = now.links.filter(({ between, isCut }) => isCut && between.includes(leader));
+      return cuts.length > now.replicas.length / 2;
+    },
     act: (playground, now) => {
       const leader = leaderOf(now);
       const other = running(now).find(({ name }) => name !== leader?.name);
       if (leader !== null && other !== undefined) playground.split([leader.name, other.name]);
     },
     isDone: (began, now) =>
-      now.links.some(({ isCut }) => isCut) && (leaderOf(now)?.term ?? 0) > newestTerm(began),
+      isPartitioned(now) && (leaderOf(now)?.term ?? 0) > newestTerm(began) &&
+      running(now).some(({ name, role }) => name === leaderOf(began)?.name && role !== "leader"),
   },
   {
     title: "Heal the partition",
     task: "Press Heal all links.",
-    why:
-      "The minority learns of the new term. The new leader overwrites their uncommitted entries, " +
-      "and all logs match again.",
+    why: "All members know the newest term, and all logs match again. The leader overwrites any " +
+      "entry that a minority could not commit.",
+    cause: isPartitioned,
+    firstTask: "No link is cut. Cut some, and then press Heal all links.",
     act: (playground) => playground.healAll(),
-    isDone: (_began, now) => now.links.every(({ isCut }) => !isCut) && isConverged(now),
+    isDone: (_began, now) => !isPartitioned(now) && isConverged(now),
   },
   {
     title: "Read offline",
@@ -105,6 +120,10 @@ export const LESSONS: readonly Lesson[] = [
 
 function running({ replicas }: Moment): Moment["replicas"] {
   return replicas.filter(({ state }) => state === "running");
+}
+
+function isPartitioned({ links }: Moment): boolean {
+  return links.some(({ isCut }) => isCut);
 }
 
 function newestTerm({ replicas }: Moment): number {

@@ -28,7 +28,7 @@ type Page = ChromiumPage["page"];
  * picture otherwise keeps a core busy. A single frame, such as Preact and the editor request, is
  * not delayed.
  */
-const SLOW_ANIMATIONS = `{
+export const SLOW_ANIMATIONS = `{
   const { requestAnimationFrame: request, cancelAnimationFrame: cancel } = window;
   let isDrawing = false;
   window.requestAnimationFrame = (draw) => {

@@ -1,7 +1,6 @@
-import type { KvorumClient } from "@kvorum/kvorum";
+import { CompactedError, type KvorumClient, KvorumError } from "@kvorum/kvorum";
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { ignoreOutage } from "../outage.ts";
 import { watching } from "../snippets.ts";
 import { Code } from "./code_panel.tsx";
 
@@ -26,7 +25,10 @@ export interface FeedPanelProps {
 /** A watch on one member, which continues across that member's failures. */
 export function FeedPanel({ name, client }: FeedPanelProps): VNode {
   const [rows, setRows] = useState<readonly Row[]>([]);
+  const [problem, setProblem] = useState("");
+  const [attempt, setAttempt] = useState(0);
   useEffect(() => {
+    setProblem("");
     const watch = client.watch({ prefix: "" });
     const read = async () => {
       for await (const { revision, events } of watch) {
@@ -38,18 +40,35 @@ export function FeedPanel({ name, client }: FeedPanelProps): VNode {
         setRows((rows) => [...news.reverse(), ...rows].slice(0, ROWS));
       }
     };
-    read().catch(ignoreOutage);
+    read().catch((error) => {
+      if (!(error instanceof KvorumError)) throw error;
+      setProblem(
+        error instanceof CompactedError
+          ? "the cluster has compacted the events that it missed"
+          : error.message,
+      );
+    });
     return () => {
       watch.close();
     };
-  }, [client]);
+  }, [client, attempt]);
+  const watchAgain = () => {
+    setRows([]);
+    setAttempt(attempt + 1);
+  };
   return (
     <section class="feed" aria-labelledby="feed-title">
       <h2 id="feed-title">Watch on {name}</h2>
       <p class="hint">
-        Kill {name}, write through another member and restart {name}. The watch misses no event.
+        Kill {name}, write through another member and restart {name}. The watch skips no event.
       </p>
       <Code code={watching} />
+      {problem !== "" && (
+        <div class="actions">
+          <p class="news failed" role="alert">The watch has stopped: {problem}.</p>
+          <button type="button" onClick={watchAgain}>Watch again</button>
+        </div>
+      )}
       <ol>
         {rows.map(({ revision, key, value }) => (
           <li key={`${revision} ${key}`}>

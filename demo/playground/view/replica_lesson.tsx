@@ -3,6 +3,7 @@ import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Playground } from "../playground.ts";
 import { ReplicaLink } from "../replica_link.ts";
+import { firstClick } from "./first_click.ts";
 import { type Reading, ReplicaPicture } from "./replica_picture.tsx";
 
 const KEY = "visits";
@@ -56,7 +57,7 @@ export function ReplicaLesson({ playground, onDone }: ReplicaLessonProps): VNode
       {problem !== "" && <p class="news failed">{problem}</p>}
       {!hasCaughtUp && (
         <div class="actions">
-          <button type="button" disabled={reading === null} onClick={toggle}>
+          <button type="button" disabled={reading === null} onClick={firstClick(toggle)}>
             {isCut ? "Reconnect" : "Cut it off"}
           </button>
           <button type="button" disabled={!isCut} onClick={() => change().catch(report)}>

@@ -4,6 +4,7 @@ import type { Playground } from "../playground.ts";
 import { Rivals, type RivalView } from "../rivals.ts";
 import { locking } from "../snippets.ts";
 import { Code } from "./code_panel.tsx";
+import { firstClick } from "./first_click.ts";
 
 const STATES: Readonly<Record<RivalView["state"], string>> = {
   holds: "holds the lock",
@@ -39,7 +40,7 @@ export function RivalsPanel({ playground }: { readonly playground: Playground })
         ))}
       </ul>
       <div class="actions">
-        <button type="button" aria-pressed={isOn} onClick={() => setOn(!isOn)}>
+        <button type="button" aria-pressed={isOn} onClick={firstClick(() => setOn(!isOn))}>
           {isOn ? "Stop clients" : "Start clients"}
         </button>
       </div>
