@@ -153,6 +153,14 @@ async function checkDraft(tab, endpoints, client): Promise<void> {
   await until(() => tab.evaluate('document.body.innerText.includes("Invalid email")'));
   await inPage(tab, 'await type("example.com"); await click(1);');
   await until(async () => (await client.get("email"))?.json() === "ann@example.com");
+
+  await shows(tab, "Save");
+  await inPage(tab, 'await type(".au");');
+  await client.put("email", '"bob@example.com"');
+  await inPage(tab, "await click(1);");
+  await shows(tab, "SaveCancelThe address has changed to bob@example.com");
+  assertEquals(await tab.evaluate(`${INPUT}.value`), "ann@example.com.au");
+  assertEquals((await client.get("email")).json(), "bob@example.com");
 }
 
 async function checkUsers(tab, endpoints): Promise<void> {
@@ -190,7 +198,7 @@ Deno.test("A page that writes through hooks", {
   await using second = await ChromiumPage.open(tempDirectory(), site.url);
   await until(() => second.page.evaluate('"show" in globalThis'));
   await t.step(
-    "a draft is stored once it is valid",
+    "a draft is stored once it is valid, and replaces no unseen value",
     () => checkDraft(second.page, endpoints, client),
   );
   await t.step("each user gets a client", () => checkUsers(second.page, endpoints));
