@@ -10,7 +10,7 @@ import {
 import { listStore } from "@kvorum/kvorum/stores";
 import { render, type VNode } from "preact";
 import { useSyncExternalStore } from "preact/compat";
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 
 /** The key in localStorage of the signed-in user's name. Other tabs follow its changes. */
 const USER = "cart-user";
@@ -168,15 +168,15 @@ interface ItemsProps {
 function Items({ replica: { client }, prefix, isLive, attempt }: ItemsProps): VNode {
   const items = useMemo(() => listStore(client, { prefix }, TEXT), [client, prefix]);
   const { value, isLoading, error } = useSyncExternalStore(items.subscribe, items.getSnapshot);
-  if (isLoading || error) {
-    return <p class="hint">{error ? explain(error) : "Loading your cart…"}</p>;
-  }
   const kvs = value.toSorted((a, b) => a.createRevision - b.createRevision);
   const add = (item: string) => attempt(() => client.put(prefix + crypto.randomUUID(), item));
   return (
     <>
       <Field label="Item" action="Add" disabled={!isLive} onSubmit={add} />
-      {kvs.length === 0 && <p class="hint">Your cart is empty.</p>}
+      {error && <p class="hint">{explain(error)}</p>}
+      {!error && kvs.length === 0 && (
+        <p class="hint">{isLoading ? "Loading your cart…" : "Your cart is empty."}</p>
+      )}
       <ul>
         {kvs.map((kv) => (
           <li key={kv.name}>
@@ -206,16 +206,26 @@ interface FieldProps {
 
 function Field({ label, action, disabled = false, onSubmit }: FieldProps): VNode {
   const [text, setText] = useState("");
-  const submit = async (event: SubmitEvent) => {
+  const input = useRef<HTMLInputElement>(null);
+  /** The texts that failed while the user was typing the next one. */
+  const [failed, setFailed] = useState<readonly string[]>([]);
+  const send = async (sent: string) => {
+    setFailed((all) => all.filter((it) => it !== sent));
+    if (await onSubmit(sent)) return;
+    if (input.current?.value === "") setText(sent);
+    else setFailed((all) => [...all, sent]);
+  };
+  const submit = (event: SubmitEvent) => {
     event.preventDefault();
     setText("");
-    if (!await onSubmit(text.trim())) setText((typed) => typed || text);
+    send(text.trim());
   };
   return (
     <form onSubmit={submit}>
       <label>
         {label}
         <input
+          ref={input}
           value={text}
           required
           pattern=".*\S.*"
@@ -224,6 +234,11 @@ function Field({ label, action, disabled = false, onSubmit }: FieldProps): VNode
         />
       </label>
       <button type="submit" disabled={disabled}>{action}</button>
+      {[...new Set(failed)].map((it) => (
+        <button key={it} type="button" disabled={disabled} onClick={() => send(it)}>
+          Retry "{it}"
+        </button>
+      ))}
     </form>
   );
 }

@@ -87,8 +87,15 @@ Deno.test("The dashboard manages users, and shows each user only their own data"
 
     await t.step("creates a role and a user", async () => {
       await field("New role").fill("shop");
-      await press("Add role");
+      // The user types the next name before the response has arrived.
+      await field("New role").evaluate((input) => {
+        input.form.requestSubmit();
+        input.value = "next";
+      });
       const shop = page.getByRole("listitem", { name: "Role shop" });
+      await shop.waitFor();
+      assertEquals(await field("New role").inputValue(), "next");
+      await field("New role").clear();
       for (const [access, key] of [["read and write", "orders/"], ["read", "prices/"]]) {
         await shop.getByLabel("Access").selectOption(access);
         await shop.getByLabel("Key", { exact: true }).fill(key);

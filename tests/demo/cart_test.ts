@@ -85,6 +85,16 @@ for (const backend of ["a cluster", "the serverless store"]) {
 
       await submit(page, "Name", "ann/..");
       await page.getByRole("alert").filter({ hasText: "letters or digits" }).waitFor();
+      assertEquals(await page.getByLabel("Name").inputValue(), "ann/..");
+
+      // A text that fails while the user types the next one replaces nothing, and is not lost.
+      await page.getByLabel("Name").evaluate((input) => {
+        input.form.requestSubmit();
+        input.value = "next";
+        input.dispatchEvent(new Event("input"));
+      });
+      await page.getByRole("button", { name: 'Retry "ann/.."' }).waitFor();
+      assertEquals(await page.getByLabel("Name").inputValue(), "next");
       await submit(page, "Name", "ann");
       await submit(page, "Item", "apples");
       // A click does not wait for its write, and the cart is in the order of the commits.

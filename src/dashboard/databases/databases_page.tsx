@@ -12,7 +12,7 @@ import {
   type NewDatabaseToken,
 } from "../../client/mod.ts";
 import { storeUrl } from "../session/store_address.ts";
-import { submitHandler } from "../ui/forms.ts";
+import { prepareReset, submitHandler } from "../ui/forms.ts";
 import { useEditableQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { DatabaseCard } from "./database_card.tsx";
@@ -27,8 +27,9 @@ export function DatabasesPage({ client }: { readonly client: KvorumClient }): VN
     setTokens((shown) => new Map(shown).set(name, token));
   const create = submitHandler((field, form) => {
     const name = field("name");
+    const reset = prepareReset(form);
     changes.onChange(async () => show(name, await databaseCreate(client, name)))
-      .then((isDone) => isDone && form.reset());
+      .then((isDone) => isDone && reset());
   });
   if (databases === null) return <p class="opening" role="status">{problem || "Loading…"}</p>;
   return (

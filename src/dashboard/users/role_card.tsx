@@ -11,7 +11,7 @@ import {
 import { Chip } from "../ui/chip.tsx";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
 import { rangeText } from "../session/permitted_ranges.ts";
-import { submitHandler } from "../ui/forms.ts";
+import { prepareReset, submitHandler } from "../ui/forms.ts";
 import type { ChangeProps } from "../ui/hooks.ts";
 import { Question } from "../ui/question.tsx";
 import { ACCESS_NAMES, PermissionText } from "./permission_text.tsx";
@@ -46,12 +46,12 @@ export function RoleCard({ role, client, isBusy, onChange }: RoleCardProps): VNo
   const roles = new Roles(client);
   const submit = submitHandler((field, form) =>
     onChange(async () => {
+      const reset = prepareReset(form);
       const access = field("access") as Access;
       const range = KINDS[field("kind")](textToKey(field("key")));
       const grant = async () => {
         await roles.grant(name, access, range);
-        form.reset();
-        setKind("");
+        if (reset()) setKind("");
       };
       // A role has one permission for each range, so a grant can take access away.
       const keys = rangeText(range);

@@ -11,7 +11,7 @@ import { AuthSwitch } from "./auth_switch.tsx";
 import { NewPassword } from "./new_password.tsx";
 import { RoleCard } from "./role_card.tsx";
 import { UserRow } from "./user_row.tsx";
-import { submitHandler } from "../ui/forms.ts";
+import { prepareReset, submitHandler } from "../ui/forms.ts";
 
 /** All users and roles. */
 interface Table {
@@ -41,8 +41,9 @@ export function UsersPage(
   const { data: table, problem, changes } = useEditableQuery(() => readTable(client), [client]);
   const add = (task: (name: string, password: string) => Promise<void>) =>
     submitHandler((field, form) => {
+      const reset = prepareReset(form);
       changes.onChange(() => task(field("name"), field("password")))
-        .then((isDone) => isDone && form.reset());
+        .then((isDone) => isDone && reset());
     });
   if (table === null) return <p class="opening" role="status">{problem || "Loading…"}</p>;
   const { users, roles } = table;
