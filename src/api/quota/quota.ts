@@ -48,8 +48,7 @@ export async function reclaimSpaceOrThrow(backend: Backend, costBytes: number): 
   if (backend.hasSpaceFor(costBytes)) return;
   const isHuge = costBytes >= backend.status().quotaBytes / 2;
   if (!isHuge && !alarms.has(AlarmType.NOSPACE)) {
-    await compactForSpace(backend, whenFull);
-    if (backend.hasSpaceFor(costBytes)) return;
+    if (await compactUntil(backend, whenFull, () => backend.hasSpaceFor(costBytes))) return;
     await whenFull.requireMemoryFor(costBytes);
   }
   const active = alarms.get(AlarmType.NOSPACE);
@@ -67,30 +66,65 @@ export async function reclaimSpaceOrThrow(backend: Backend, costBytes: number): 
 }
 
 /** Frees the history, unless the retention is explicit. It raises no alarm. */
-export function freeHistory(backend: Backend, isEnough: () => boolean): Promise<void> {
+export async function freeHistory(backend: Backend, isEnough: () => boolean): Promise<void> {
   const { whenFull } = backend;
-  return "freeHistory" in whenFull
-    ? whenFull.freeHistory(isEnough)
-    : compactForSpace(backend, whenFull);
+  if ("freeHistory" in whenFull) await whenFull.freeHistory(isEnough);
+  else await compactUntil(backend, whenFull, isEnough);
 }
 
-/** The compaction in progress for each backend, shared by all writes that do not fit. */
-const compactions = new WeakMap<Backend, Promise<void>>();
+/** A compaction of all history, shared by the writes that do not fit. */
+interface Compaction {
+  /** Resolves with true when it has freed its space, or the request timeout has passed. */
+  readonly ended: Promise<true>;
+  /** Whether a write has stopped waiting, and so has taken some of the freed space. */
+  hasAdmitted: boolean;
+}
 
-/** Frees history, if writes have outrun the background compaction. */
-async function compactForSpace(backend: Backend, retention: RaisesAlarm): Promise<void> {
-  if (!compactions.has(backend)) {
-    const command = retention.compactionForSpace();
-    if (command === null) return;
-    const compacted = backend.propose(command.kind, command.body, { login: Login.Internal })
-      .then(() => waitForCompaction(backend), (error) => {
-        // The client's write has not been proposed, so it must not get an error of unknown outcome.
-        if (!(error instanceof MemberError)) throw error;
-        throw rpcError("too many requests");
-      });
-    compactions.set(backend, compacted.finally(() => compactions.delete(backend)));
+const compactions = new WeakMap<Backend, Compaction>();
+
+/**
+ * Frees history, if writes have outrun the background compaction. Returns true as soon as
+ * `isEnough`, and false if a whole compaction does not suffice.
+ */
+async function compactUntil(
+  backend: Backend,
+  retention: RaisesAlarm,
+  isEnough: () => boolean,
+): Promise<boolean> {
+  const deadlineAtMs = backend.clock.nowMs() + REQUEST_TIMEOUT_BASE_MS;
+  for (;;) {
+    const compaction = compactions.get(backend) ?? beginCompaction(backend, retention);
+    if (compaction === null) return isEnough();
+    for (let hasEnded = false; !hasEnded;) {
+      hasEnded = await Promise.race([compaction.ended, backend.wait(POLL_MS).then(() => false)]);
+      if (!isEnough()) continue;
+      compaction.hasAdmitted = true;
+      return true;
+    }
+    if (!compaction.hasAdmitted) return false;
+    // The writes that went first may have left new history, so the store is not known to be full.
+    if (backend.clock.nowMs() >= deadlineAtMs) throw rpcError("too many requests");
   }
-  await compactions.get(backend);
+}
+
+/** Returns null if there is nothing to free, or the retention keeps it. */
+function beginCompaction(backend: Backend, retention: RaisesAlarm): Compaction | null {
+  const command = retention.compactionForSpace();
+  // Another member or a client may have compacted all history just now.
+  if (command === null && !backend.machine.store.compacting) return null;
+  const proposed = command &&
+    backend.propose(command.kind, command.body, { login: Login.Internal });
+  const ended = Promise.resolve(proposed)
+    .then(() => waitForCompaction(backend), (error) => {
+      // The client's write has not been proposed, so it must not get an error of unknown outcome.
+      if (!(error instanceof MemberError)) throw error;
+      throw rpcError("too many requests");
+    })
+    .finally(() => compactions.delete(backend))
+    .then(() => true as const);
+  const compaction = { ended, hasAdmitted: false };
+  compactions.set(backend, compaction);
+  return compaction;
 }
 
 /** The interval between checks for the end of a compaction. */

@@ -72,14 +72,24 @@ export function scrubStep(
   let looked = 0;
   do {
     if (isScrubbed(log, state)) return true;
-    const segment = log.segments[state.done];
-    looked += Math.max(segment.length, segment.count * RECORD_BYTES_MIN);
+    looked += weightOf(log.segments[state.done]);
     scrubSegment(log, table, tree, compactRevision, state);
   } while (looked < budgetBytes);
   return isScrubbed(log, state);
 }
 
-function isScrubbed({ segments }: RevisionLog, { done, endMain }: ScrubState): boolean {
+/** What a segment counts against the budget of a step. */
+export function weightOf(segment: Segment): number {
+  return Math.max(segment.length, segment.count * RECORD_BYTES_MIN);
+}
+
+/** Whether the scrub merges a segment into its predecessor even if it keeps all its records. */
+export function isSmall(log: RevisionLog, segment: Segment): boolean {
+  return segment.length < log.segmentBytes / 4;
+}
+
+/** Whether a scrub has passed all of its segments. */
+export function isScrubbed({ segments }: RevisionLog, { done, endMain }: ScrubState): boolean {
   return !segments[done].sealed || segments[done].firstMain >= endMain;
 }
 
@@ -100,8 +110,7 @@ function scrubSegment(
     : kept.reduce((sum, offset) => sum + segment.recordBytes(offset), 0);
   const before = state.done > 0 ? log.segments[state.done - 1] : null;
   const whole = keptBytes === segment.length;
-  const small = segment.length < log.segmentBytes / 4;
-  const joins = keptBytes > 0 && before !== null && (!whole || small) &&
+  const joins = keptBytes > 0 && before !== null && (!whole || isSmall(log, segment)) &&
     before.length + keptBytes <= log.segmentBytes &&
     before.count + keptCount <= SEGMENT_RECORDS_MAX;
   if (whole && !joins) {

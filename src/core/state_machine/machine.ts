@@ -17,6 +17,7 @@ import type { StepBudget } from "../../base/step_budget.ts";
 import { ATTACHMENT_BYTES, LeaseTable } from "../lease/lease_table.ts";
 import type { Leases } from "../lease/leases.ts";
 import { hashBytes } from "../mvcc/index/key_hash.ts";
+import { countScrubSteps } from "../mvcc/scrub_pace.ts";
 import { HashedStore } from "../mvcc/hashed_store.ts";
 import type { MvccOptions, StoreStart } from "../mvcc/store.ts";
 import type { TxnLimits } from "../mvcc/txn.ts";
@@ -227,6 +228,14 @@ export class Machine {
    */
   get isCompacting(): boolean {
     return this.store.compacting;
+  }
+
+  /**
+   * The number of batches whose compaction steps take about as long as `slowestSteps` of the slowest
+   * kind. It is 0 unless the machine is compacting.
+   */
+  countCompactionSteps(slowestSteps: number): number {
+    return countScrubSteps(this.store, this.#compactionStepBytes, slowestSteps);
   }
 
   /**

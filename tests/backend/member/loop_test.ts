@@ -166,7 +166,7 @@ Deno.test("followers hold an election promptly once the leader's process is know
   cluster.isolated.clear();
 });
 
-Deno.test("a compacting leader proposes no further step while its last entry is uncommitted", async () => {
+Deno.test("a compacting leader proposes no further steps while its last ones are uncommitted", async () => {
   const machine = { segmentBytes: 2_048, compactionStepBytes: 2_048 };
   await using cluster = await VirtualCluster.start(3, { machine });
   const leader = cluster.leader as VirtualNode;
@@ -175,10 +175,11 @@ Deno.test("a compacting leader proposes no further step while its last entry is 
   await cluster.propose(leader, kind, body);
   assert(leader.member.machine.isCompacting);
   for (const node of cluster.nodes) if (node !== leader) cluster.isolated.add(node.id);
+  await cluster.run(50);
   const before = leader.member.status().lastIndex;
-  await cluster.run(500);
+  await cluster.run(450);
   assertEquals(leader.member.status().role, "leader");
-  assertLess(leader.member.status().lastIndex - before, 2);
+  assertEquals(leader.member.status().lastIndex, before);
   cluster.isolated.clear();
   await cluster.until(() => !leader.member.machine.isCompacting);
 });
