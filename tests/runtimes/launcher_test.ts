@@ -274,6 +274,8 @@ Deno.test("a command for keys stays on Node.js, unless Deno would act differentl
   assertEquals(await run("--command-timeout=60s get k", { HTTP_PROXY: "" }), "k\nv\n");
   assertEquals(await run("get k", { KVORUM_RUNTIME: "node", DENO_CERT: "ca.crt" }), "k\nv\n");
   assertStringIncludes(await run("lease grant 60"), "60");
+  assertStringIncludes(await run("journal --help"), "Usage: kvorum journal");
+  assertStringIncludes(await run("revert --help"), "Usage: kvorum revert");
   assertStringIncludes(await run("get --help"), "Usage: kvorum get");
 
   await using other = Deno.serve(
