@@ -1,10 +1,9 @@
 import { pause } from "../../platform/wait.ts";
 import type { KvorumClient } from "../../client/client.ts";
 import { SESSION_RETRY_MS } from "../../client/limits.ts";
-import { type Live, USER_LEAVING_EVENT } from "../../client/recipes/live/live.ts";
+import { type Live, nextEvent, USER_LEAVING_EVENT } from "../../client/recipes/live/live.ts";
 import { pauseAfterRefusal } from "../../client/recipes/live/refusal_pause.ts";
 import { isTransient } from "../../client/recipes/sessions/hold.ts";
-import { aborted } from "../../client/recipes/wait.ts";
 import { withSignals } from "../../client/calls/signals.ts";
 import { REFUSAL_EVENT } from "../../client/transport/connection_status.ts";
 import { type LiveState, loading, type SetState, settled } from "./live_store.ts";
@@ -84,7 +83,8 @@ async function reportValues<T>(
   });
   report();
   try {
-    await withSignals([signal, live.ended], aborted);
+    const isOver = signal.aborted || live.ended.aborted;
+    if (!isOver) await nextEvent([[signal, "abort"], [live.ended, "abort"]]);
     live.ended.throwIfAborted();
   } finally {
     status.listeners.remove(USER_LEAVING_EVENT, onUserLeaving);
