@@ -16,6 +16,11 @@ const VERSION = 1;
  * multiple of 512 plus the digest.
  */
 const PAGE_BYTES = 512;
+/**
+ * More than the longest small field: the start of the file, a lease, or an entry of the segment
+ * list. Near the end of a file, fewer bytes may follow a field.
+ */
+export const FIELD_BYTES = 160;
 
 /** The cluster and log position at which a snapshot was taken. */
 export interface SnapshotOrigin {

@@ -16,6 +16,7 @@ import { fakeStorageIdentity } from "../../../src/testing/simulator/fake_storage
 import { StorageVersionError } from "../../../src/storage/errors.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
+import { ManualClock } from "../../support/manual_clock.ts";
 import { VirtualCluster } from "./virtual_cluster.ts";
 
 /** The snapshot manifest and first entry index stored on a disk. */
@@ -57,7 +58,12 @@ Deno.test("finishRestore() creates a new cluster with the given state, which che
   const identity = { clusterId: 98n, memberId: 1n, storageIdentity: fakeStorageIdentity(1n) };
   const storage = memoryLogStore(disk);
   await beginRestore(storage);
-  await finishRestore(storage, { ...identity, initialMembers: [initialMember] }, machine);
+  await finishRestore(
+    storage,
+    { ...identity, initialMembers: [initialMember] },
+    machine,
+    new ManualClock(),
+  );
   await storage.close();
   for (let start = 1; start <= 2; start++) {
     const { member } = await cluster.open(1n, disk);

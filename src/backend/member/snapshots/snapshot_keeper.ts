@@ -3,7 +3,7 @@
  * transfers them: `SnapshotSource` is the leader's side and `SnapshotFetch` the follower's.
  */
 import type { Clock } from "../../../base/clock.ts";
-import { sleep } from "../../../base/sleep.ts";
+import { pacerOf } from "../../../base/pacer.ts";
 import type { Entry } from "../../../core/raft/entry.ts";
 import { entryBytes } from "../../../core/raft/entry.ts";
 import type { MachineSnapshot } from "../../../core/state_machine/machine_snapshot.ts";
@@ -35,8 +35,6 @@ const FETCHED_LOG_BYTES_MAX = 256 * 1_048_576;
 const GROWTH_PER_SAVED_BYTE = 0.25;
 /** Writes up to this size, such as lease renewals, are never slowed on their own. */
 const UNTHROTTLED_BYTES_MAX = 65_536;
-/** A save yields to the event loop after this long. */
-const STEP_MS = 4;
 
 /** What the keeper needs from the member's loop. */
 interface KeeperListener {
@@ -177,12 +175,10 @@ export async function* inSteps(
   segments: Iterable<Segment>,
   clock: Clock,
 ): AsyncGenerator<Segment> {
-  let begunMs = clock.nowMs();
+  const pace = pacerOf(clock);
   for (const segment of segments) {
-    if (clock.nowMs() - begunMs >= STEP_MS) {
-      await sleep(clock, 0);
-      begunMs = clock.nowMs();
-    }
+    const resting = pace();
+    if (resting !== null) await resting;
     yield segment;
   }
 }

@@ -8,23 +8,19 @@ import { readLease } from "../../lease/lease_table.ts";
 import { Pager, type PagingOptions } from "../../mvcc/paged/pager.ts";
 import { CorruptedSnapshotError, Segment } from "../../mvcc/segment.ts";
 import { decodeHeader, type Header } from "../../mvcc/snapshot.ts";
+import { ByteQueue } from "../byte_queue.ts";
 import type { MachineOptions } from "../machine.ts";
 import { CHECKSUM_BYTES, type MachineSnapshot, PART_NAME } from "../machine_snapshot.ts";
 import {
   encodeSnapshotFile,
+  FIELD_BYTES,
   paddingBytes,
   readFileStart,
   readSegmentListing,
 } from "../snapshot_file.ts";
 import { BulkLoad } from "./bulk_load.ts";
-import { ByteQueue } from "./byte_queue.ts";
 import { emptyState, PagedMachine, type PagedState } from "./paged_machine.ts";
 
-/**
- * More than the longest small field: the start of the file, a lease, or an entry of the segment
- * list. Near the end of a file, fewer bytes may follow a field.
- */
-const FIELD_BYTES = 160;
 /**
  * No part of a valid file is larger, so a corrupt length cannot make the import buffer without
  * bound.

@@ -8,7 +8,7 @@ import { SeededPrng } from "../../../../src/base/prng.ts";
 import { Pager } from "../../../../src/core/mvcc/paged/pager.ts";
 import { CorruptedSnapshotError } from "../../../../src/core/mvcc/segment.ts";
 import { BulkLoad } from "../../../../src/core/state_machine/paged/bulk_load.ts";
-import { ByteQueue } from "../../../../src/core/state_machine/paged/byte_queue.ts";
+import { ByteQueue } from "../../../../src/core/state_machine/byte_queue.ts";
 import { PagedImport } from "../../../../src/core/state_machine/paged/paged_import.ts";
 import {
   emptyState,

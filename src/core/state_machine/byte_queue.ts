@@ -1,5 +1,5 @@
-import { ByteReader } from "../../../base/byte_reader.ts";
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { ByteReader } from "../../base/byte_reader.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 
 /** The unread bytes of a stream that arrives in chunks of any size. */
 export class ByteQueue {
