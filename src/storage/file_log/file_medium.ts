@@ -10,7 +10,7 @@ import { ObjectSizes } from "../frame_log/object_sizes.ts";
 import { decodeFileHeader, encodeFileHeader, FILE_HEADER_BYTES } from "./file_header.ts";
 import type { FileInfo, FileSystem } from "./file_system.ts";
 import { type IsObsolete, SegmentedLog } from "./segmented_log.ts";
-import { writeAndClose } from "./spare_file.ts";
+import { writeAndClose, writeParts } from "./spare_file.ts";
 import type { WatermarkFile } from "./watermark_file.ts";
 
 /**
@@ -19,12 +19,15 @@ import type { WatermarkFile } from "./watermark_file.ts";
  */
 const SEGMENT_FILE_BYTES = 16 * 1_048_576;
 
+/** Staged objects that are synced at once. Node.js has four threads, and the log needs one. */
+const SYNCS_MAX = 3;
+
 const OBJECT_SUFFIX = ".obj";
 const UNFINISHED_SUFFIX = ".tmp";
 
 /**
  * A directory as a {@linkcode Medium}. The frame log is in `log-` files. Each object has its own
- * file, which is written under a temporary name, synced and renamed.
+ * file, which is written under a temporary name, synced and renamed, unless it is staged.
  */
 export class FileMedium implements Medium {
   readonly watermark: WatermarkFile | undefined;
@@ -33,6 +36,8 @@ export class FileMedium implements Medium {
   #listing: readonly FileInfo[] = [];
   #notes: readonly string[] = [];
   readonly #objects = new ObjectSizes();
+  /** The newest syncs of staged objects, oldest first. */
+  readonly #syncs: Promise<void>[] = [];
 
   constructor(fs: FileSystem, segmentBytes?: number, watermark?: WatermarkFile) {
     this.watermark = watermark;
@@ -110,13 +115,34 @@ export class FileMedium implements Medium {
     return this.#log.dropBefore(sequence);
   }
 
+  /** It needs no temporary name, because a start removes the segments that no manifest names. */
+  async stageObject(name: string, bytes: Uint8Array): Promise<void> {
+    if (this.#syncs.length === SYNCS_MAX) await this.#syncs.shift();
+    const file = await this.#fs.create(fileNameOf(name));
+    const writing = writeParts(file, [encodeFileHeader("object"), bytes]);
+    const syncing = writing.then(() => file.sync()).finally(() => file.close());
+    // deno-lint-ignore kvorum/no-silent-catch -- a later write awaits it
+    syncing.catch(() => {});
+    this.#syncs.push(syncing);
+    await writing;
+    this.#objects.set(name, FILE_HEADER_BYTES + bytes.length);
+  }
+
   async writeObject(name: string, bytes: Uint8Array): Promise<void> {
+    await this.#finishStaging();
     const fileName = fileNameOf(name);
     const unfinished = fileName + UNFINISHED_SUFFIX;
     await writeAndClose(await this.#fs.create(unfinished), [encodeFileHeader("object"), bytes]);
     await this.#fs.rename(unfinished, fileName);
     await this.#fs.syncDirectory();
     this.#objects.set(name, FILE_HEADER_BYTES + bytes.length);
+  }
+
+  /** Safety: staged objects and their names must be durable before an object refers to them. */
+  async #finishStaging(): Promise<void> {
+    if (this.#syncs.length === 0) return;
+    while (this.#syncs.length > 0) await this.#syncs.shift();
+    await this.#fs.syncDirectory();
   }
 
   async removeObject(name: string): Promise<void> {
@@ -134,6 +160,8 @@ export class FileMedium implements Medium {
   }
 
   async close(): Promise<void> {
+    // deno-lint-ignore kvorum/no-silent-catch -- no manifest names these objects
+    await Promise.allSettled(this.#syncs);
     await this.#log.close();
     await this.watermark?.close();
     await this.#fs.close();

@@ -251,16 +251,19 @@ export class FrameLogStore implements LogStore {
     });
   }
 
-  /** Makes all `wanted` segments durable, before the manifest names them. */
+  /** Writes all `wanted` segments. They are durable before the manifest names them. */
   async #writeSegments(
     wanted: Set<string>,
     segments: Iterable<Segment> | AsyncIterable<Segment>,
   ): Promise<void> {
+    const medium = this.#medium;
+    // Only a medium that stages objects is done with the bytes after each call.
+    const writer = medium.stageObject && new ByteWriter();
     for await (const segment of segments) {
       const name = segmentName(segment.id);
       if (!wanted.has(name) || this.#segmentNames.has(name)) continue;
-      const bytes = encodeSegment(name, segment.bytes, this.#medium.crc32);
-      await this.#write(() => this.#medium.writeObject(name, bytes));
+      const bytes = encodeSegment(name, segment.bytes, medium.crc32, writer);
+      await this.#write(() => medium.stageObject?.(name, bytes) ?? medium.writeObject(name, bytes));
       this.#segmentNames.add(name);
     }
     for (const name of wanted) {

@@ -81,6 +81,11 @@ export interface Medium {
   dropFrames(sequence: number): Promise<void>;
   /** Creates or replaces an object. */
   writeObject(name: string, bytes: Uint8Array): Promise<void>;
+  /**
+   * Creates an object that nothing refers to yet. It must be whole and durable only before the
+   * next `writeObject` takes effect. The bytes are valid until the promise settles.
+   */
+  stageObject?(name: string, bytes: Uint8Array): Promise<void>;
   /** Removes an object if it exists. The removal need not survive a power loss. */
   removeObject(name: string): Promise<void>;
   /**

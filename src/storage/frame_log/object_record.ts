@@ -69,8 +69,8 @@ export function encodeSegment(
   name: string,
   content: Uint8Array,
   payloadCrc32: Checksum,
+  writer: ByteWriter = new ByteWriter(frameBytes(content.length + 1)),
 ): Uint8Array {
-  const capacityBytes = frameBytes(content.length + 1);
   return encodeObject(
     name,
     (writer) => {
@@ -78,7 +78,7 @@ export function encodeSegment(
       writer.raw(content);
     },
     payloadCrc32,
-    new ByteWriter(capacityBytes),
+    writer,
   );
 }
 

@@ -57,6 +57,26 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "a staged segment is not synced",
+    file: "storage/file_log/file_medium.ts",
+    search: "writing.then(() => file.sync())",
+    replace: "writing",
+    caughtBy: [
+      "storage/file/crash_test.ts",
+      "the file log matches the model across random power losses",
+    ],
+  },
+  {
+    name: "a staged segment's directory entry is not synced",
+    file: "storage/file_log/file_medium.ts",
+    search: "await this.#syncs.shift();\n    await this.#fs.syncDirectory();",
+    replace: "await this.#syncs.shift();",
+    caughtBy: [
+      "storage/file/crash_test.ts",
+      "the file log matches the model across random power losses",
+    ],
+  },
+  {
     name: "a new object's directory entry is not synced",
     file: "storage/file_log/file_medium.ts",
     search: "await this.#fs.rename(unfinished, fileName);\n    await this.#fs.syncDirectory();",

@@ -123,10 +123,10 @@ Deno.test("memoryLogStore() reuses the segments of an earlier snapshot", async (
   await store.saveSnapshot(manifestOf(1, 1, segments.slice(0, 2)), segments);
   const written: string[] = [];
   disk.onOperation = ({ kind, name }) => {
-    if (kind === "rename") written.push(name);
+    if (kind === "create") written.push(name);
   };
   await store.saveSnapshot(manifestOf(2, 1, segments), segments);
-  assertEquals(written, [`segment-${segments[2].id}.obj`, "manifest.obj"]);
+  assertEquals(written, [`segment-${segments[2].id}.obj`, "manifest.obj.tmp"]);
   await store.close();
 });
 
