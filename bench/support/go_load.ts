@@ -1,6 +1,7 @@
 /** Drives a cluster with the load generator in `../go/`, and measures the members' costs. */
 import { fileURLToPath } from "node:url";
 import { cpuMicros, diskBytesWritten, peakMemoryBytes, segmentsSent } from "./process_usage.ts";
+import { threadMicros } from "./profile.ts";
 
 /** More clients than this share connections. */
 const CONNECTIONS_MAX = 64;
@@ -15,15 +16,23 @@ export interface Workload {
   readonly valueBytes?: number;
   /** Mutual TLS for clients and between members. */
   readonly tls?: boolean;
+  /** Whether requests to Kvorum come from its own client. Only for puts. */
+  readonly usesOwnClient?: boolean;
+  /** Whether requests to Kvorum go through one read replica per member. */
+  readonly usesReplicas?: boolean;
 }
 
 /** The figures of one run. Costs are per request. */
 export interface Result {
   readonly perSecond: number;
   readonly p99Ms: number;
-  /** Summed over the members. */
+  /** Summed over all threads of the members and read replicas. */
   readonly cpuMicros: number;
-  /** TCP segments, summed over the members. */
+  /** The CPU time of the busiest member's main thread. */
+  readonly mainMicros: number;
+  /** The same for the busiest read replica, or 0. */
+  readonly replicaMicros: number;
+  /** TCP segments, summed over the members and read replicas. */
   readonly sends: number;
   /** Bytes written to disk by one member, per byte of value. */
   readonly diskFactor: number;
@@ -35,6 +44,7 @@ export interface Result {
 export interface Target {
   readonly endpoints: readonly string[];
   readonly pids: readonly number[];
+  readonly replicaPids?: readonly number[];
   /** The generator's flags for mutual TLS. */
   readonly tlsFlags: readonly string[];
 }
@@ -53,22 +63,33 @@ function totalsOf(pids: readonly number[]): { micros: number; sends: number; dis
   return { micros, sends: segmentsSent(pids), diskBytes: diskBytesWritten() };
 }
 
-/** Runs one workload. */
+/** Returns a function that reads the CPU time since this call of the busiest main thread. */
+async function meterBusiest(pids: readonly number[]): Promise<() => Promise<number>> {
+  const read = () => Promise.all(pids.map(threadMicros));
+  const before = await read();
+  return async () => Math.max(0, ...(await read()).map((micros, i) => micros - before[i]));
+}
+
+/**
+ * Runs one workload.
+ * @param generator The Go program, or the command line of another that behaves like it.
+ */
 export async function measure(
-  generator: string,
+  generator: string | readonly string[],
   { method, clients, warmUp, requests, valueBytes = 256 }: Workload,
-  { endpoints, pids, tlsFlags }: Target,
+  { endpoints, pids, replicaPids = [], tlsFlags }: Target,
 ): Promise<Result> {
-  const args = Object.entries({
-    "-endpoints": endpoints.join(),
-    "-method": method,
-    "-clients": clients,
-    "-connections": Math.min(clients, CONNECTIONS_MAX),
-    "-value-bytes": valueBytes,
-    "-warm-up": warmUp,
-    "-requests": requests,
+  const flags = Object.entries({
+    "--endpoints": endpoints.join(),
+    "--method": method,
+    "--clients": clients,
+    "--connections": Math.min(clients, CONNECTIONS_MAX),
+    "--value-bytes": valueBytes,
+    "--warm-up": warmUp,
+    "--requests": requests,
   }).flat().map(String).concat(tlsFlags);
-  const load = new Deno.Command(generator, { args, stdin: "piped", stdout: "piped" }).spawn();
+  const [program, ...args] = [generator, flags].flat();
+  const load = new Deno.Command(program, { args, stdin: "piped", stdout: "piped" }).spawn();
   const output = load.stdout.pipeThrough(new TextDecoderStream()).getReader();
   const nextLine = async () => {
     const { value } = await output.read();
@@ -76,17 +97,22 @@ export async function measure(
     return value;
   };
   await nextLine();
-  const before = totalsOf(pids);
+  const serverPids = [...pids, ...replicaPids];
+  const before = totalsOf(serverPids);
+  const meters = await Promise.all([pids, replicaPids].map(meterBusiest));
   const input = load.stdin.getWriter();
   await input.write(Uint8Array.of(0));
   const { perSecond, p99Ms } = JSON.parse(await nextLine());
-  const after = totalsOf(pids);
+  const [mainMicros, replicaMicros] = await Promise.all(meters.map((read) => read()));
+  const after = totalsOf(serverPids);
   await input.close();
   await load.status;
   return {
     perSecond,
     p99Ms,
     cpuMicros: (after.micros - before.micros) / requests,
+    mainMicros: mainMicros / requests,
+    replicaMicros: replicaMicros / requests,
     sends: (after.sends - before.sends) / requests,
     diskFactor: (after.diskBytes - before.diskBytes) / pids.length / requests / valueBytes,
     memoryMb: Math.max(...pids.map(peakMemoryBytes)) / 1e6,
