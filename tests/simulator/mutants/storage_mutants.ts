@@ -71,10 +71,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     file: "storage/file_log/file_medium.ts",
     search: "await this.#syncs.shift();\n    await this.#fs.syncDirectory();",
     replace: "await this.#syncs.shift();",
-    caughtBy: [
-      "storage/file/crash_test.ts",
-      "the file log matches the model across random power losses",
-    ],
+    caughtBy: ["storage/file/crash_test.ts", "a power loss at any step of a snapshot"],
   },
   {
     name: "a new object's directory entry is not synced",

@@ -5,6 +5,7 @@ import type { LogStore, RecoveredLog } from "../../../src/storage/log_store.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
 import { differenceOf, EMPTY_MODEL, outcomesOf, randomSteps, type Step } from "../log_model.ts";
+import { manifestOf, segmentOf } from "../../../src/storage/conformance/fixtures.ts";
 import { sized } from "../../support/size.ts";
 
 const SEGMENT_BYTES = 4096;
@@ -119,6 +120,28 @@ Deno.test("each step of the file log is atomic under a power loss at any operati
         assertEquals(differences.includes(null), true, `seed ${seed}: ${differences.join()}`);
         await again.close();
       }
+    }
+  }
+});
+
+Deno.test("a power loss at any step of a snapshot leaves no manifest without its segments", async () => {
+  const segments = [1, 2, 3, 4].map((number) => segmentOf(number, 100));
+  for (let operations = 0, isSaved = false; !isSaved; operations++) {
+    for (let seed = 1; seed <= 8; seed++) {
+      const disk = new MemoryDisk();
+      const store = memoryLogStore(disk, { segmentBytes: SEGMENT_BYTES });
+      await store.open();
+      losePowerAfter(disk, operations);
+      const saving = store.saveSnapshot(manifestOf(1, 1, segments), segments);
+      isSaved = (await Promise.allSettled([saving]))[0].status === "fulfilled";
+      disk.crash(new SeededPrng(seed));
+      disk.onOperation = null;
+      const again = memoryLogStore(disk, { segmentBytes: SEGMENT_BYTES });
+      const { snapshot } = await again.open();
+      if (isSaved || snapshot !== null) {
+        for (const { id, bytes } of segments) assertEquals(await snapshot!.readSegment(id), bytes);
+      }
+      await again.close();
     }
   }
 });
