@@ -10,9 +10,8 @@ export type Pacer = () => Promise<void> | null;
 /** Paces work that awaits between its steps, but may get every result without leaving its turn. */
 export function pacerOf(clock: Clock): Pacer {
   let begunMs = clock.nowMs();
-  const rest = async () => {
-    await sleep(clock, 0);
+  const beginTurn = () => {
     begunMs = clock.nowMs();
   };
-  return () => clock.nowMs() - begunMs >= TURN_MS ? rest() : null;
+  return () => clock.nowMs() - begunMs >= TURN_MS ? sleep(clock, 0).then(beginTurn) : null;
 }

@@ -231,8 +231,8 @@ export class Machine {
   }
 
   /**
-   * The number of batches whose compaction steps take about as long as `slowestSteps` of the slowest
-   * kind. It is 0 unless the machine is compacting.
+   * The number of batches whose compaction steps take about as long as `slowestSteps` of the
+   * slowest kind. It is 0 unless the machine is compacting.
    */
   countCompactionSteps(slowestSteps: number): number {
     return countScrubSteps(this.store, this.#compactionStepBytes, slowestSteps);

@@ -160,7 +160,7 @@ export class FileMedium implements Medium {
   }
 
   async close(): Promise<void> {
-    // deno-lint-ignore kvorum/no-silent-catch -- no manifest names these objects
+    // A failure is harmless, because no manifest names these objects.
     await Promise.allSettled(this.#syncs);
     await this.#log.close();
     await this.watermark?.close();
