@@ -105,6 +105,30 @@ Deno.test("revert() names the keys that have or had a lease, and skips them only
     assertEquals(await contentsOf(client), { "f/has": "new", "f/same": "old" });
   }));
 
+Deno.test("revert() refuses a changed expiry, and a key with a TTL that only resembles a lock", () =>
+  withClient(async ({ client }) => {
+    await keepChanges(client, "f/");
+    const [first, second] = [await client.leases.grant(60), await client.leases.grant(6_000)];
+    await client.put("f/longer", "admin", { ttlSeconds: 60 });
+    await client.put("f/unchanged", "admin", { ttlSeconds: 60 });
+    await client.put("f/rewritten", "admin", { lease: first.id });
+    const { revision: to } = await client.put("f/moved", "admin", { lease: first.id });
+    await client.put("f/longer", "admin", { ttlSeconds: 6_000 });
+    await client.put("f/rewritten", "admin", { lease: first.id });
+    await client.put("f/moved", "admin", { lease: second.id });
+    const lookalike = "f/write/1234567890123456789";
+    const { revision } = await client.put(lookalike, "admin", { ttlSeconds: 60 });
+    for (const usesJournal of [false, true]) {
+      if (usesJournal) await client.compact(revision);
+      await assertRejects(() => revert(client, FLAGS, { to }), KvorumError, "f/longer");
+      const { skipped } = await revert(client, FLAGS, { to, dryRun: true });
+      assertEquals(
+        skipped.map(({ name, isLock }) => ({ name, isLock })),
+        ["f/longer", "f/moved", lookalike].map((name) => ({ name, isLock: false })),
+      );
+    }
+  }));
+
 Deno.test("revert() replaces a key's own TTL and skips the entries of locks, in a namespace too", () =>
   withClient(async ({ client: root, sessions }) => {
     for (const prefix of ["", "app/"]) {

@@ -65,15 +65,15 @@ export class RevertPlan {
     const known = before ?? after;
     if (known === null) return;
     if (before !== null) this.keyCount++;
-    const isSame = before !== null && after !== null && equalBytes(before.value, after.value) &&
-      !before.lease === !after.lease;
+    const isSame = before !== null && after !== null && this.#isSame(before, after);
     // Safety: a lease belongs to its holder, so restoring its key could give a lock two holders.
     const isLeased = !!after?.lease || before !== null && this.#hasHolder(before);
     const isRelied = (isSame || isLeased) && before !== null && after?.lease === 0n;
     if (isRelied && this.relied.length <= REVERT_STEPS_MAX) this.relied.push(known.key.slice());
     if (isSame) return;
     const list = isLeased ? this.skipped : after === null ? this.deleted : this.put;
-    const isLock = isLeased && [before, after].every((kv) => kv === null || this.#isLock(kv));
+    const isLock = isLeased &&
+      [before, after].every((kv) => kv === null || this.#isLock(kv) && !this.#hasOwnTtl(kv));
     list.push({ key: known.key, name: known.name, before, after, isLock });
     if (!isLeased) this.#putBytes += after?.value.length ?? 0;
     if (this.writeCount > REVERT_STEPS_MAX) {
@@ -82,9 +82,19 @@ export class RevertPlan {
     if (this.#putBytes > REQUEST_BYTES_LIMIT) throw tooLargeError("its values exceed a request");
   }
 
+  /** Each write of a key with its own TTL may set another expiry, under the same lease ID. */
+  #isSame(before: KeyValue, after: KeyValue): boolean {
+    return equalBytes(before.value, after.value) && before.lease === after.lease &&
+      (before.modRevision === after.modRevision || !this.#hasOwnTtl(before));
+  }
+
+  #hasOwnTtl(kv: KeyValue): boolean {
+    return kv.lease !== 0n && isLeaseOfKey(kv.lease, this.#storedKey(kv));
+  }
+
   /** A key's own TTL has no holder, and ends with the write that replaces the key. */
   #hasHolder(kv: KeyValue): boolean {
-    return kv.lease !== 0n && (!isLeaseOfKey(kv.lease, this.#storedKey(kv)) || this.#isLock(kv));
+    return kv.lease !== 0n && (!this.#hasOwnTtl(kv) || this.#isLock(kv));
   }
 
   #isLock(kv: KeyValue): boolean {
