@@ -1,5 +1,6 @@
 import { CommandError } from "../../base/command_error.ts";
 import { formatId } from "../../base/ids.ts";
+import { revisionOfTime } from "../../core/mvcc/skipped_revisions.ts";
 import { type BackupFile, CLOCK_SKEW_MS_MAX, isFuture } from "./backup_file.ts";
 import { lineagesOf } from "./lineages.ts";
 
@@ -47,7 +48,8 @@ export function chooseBackup(
 
 /**
  * The backups of the cluster whose backups all follow the others', in both time and revision. A
- * restore skips revisions, whereas a store that has started empty begins below the old one.
+ * restore skips to the revision of its time. A store that has started empty, or an unrelated one,
+ * stays far below that, however much it writes.
  */
 function successorAmong(listed: readonly BackupFile[]): readonly BackupFile[] | null {
   const { own = [], others = [] } = Object.groupBy(
@@ -56,7 +58,8 @@ function successorAmong(listed: readonly BackupFile[]): readonly BackupFile[] | 
   );
   const lowest = own.reduce((least, { revision }) => Math.min(least, revision), Infinity);
   const isFollowed = ({ timeMs, revision }: BackupFile) =>
-    timeMs < own[0].timeMs && revision < lowest;
+    timeMs < own[0].timeMs && revision < lowest &&
+    revisionOfTime(timeMs - CLOCK_SKEW_MS_MAX) <= lowest;
   return others.every(isFollowed) ? own : null;
 }
 

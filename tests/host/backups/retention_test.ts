@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { SeededPrng } from "../../../src/base/prng.ts";
+import { countToSkip } from "../../../src/core/mvcc/skipped_revisions.ts";
 import { type BackupFile, backupsAmong } from "../../../src/host/backups/backup_file.ts";
 import { chooseBackup } from "../../../src/host/backups/choose_backup.ts";
 import { lineageOf } from "../../../src/host/backups/lineages.ts";
@@ -135,6 +136,15 @@ Deno.test("chooseBackup() takes a cluster only if all its backups follow the oth
   assertEquals(listedBy(backupAt(1, 98, 8n), old, restored), [restored.name, old.name]);
   const twin = backupAt(5, 9, 8n);
   assertEquals(listedBy(old, twin), [old.name, twin.name]);
+});
+
+Deno.test("chooseBackup() takes no unrelated store for a restored one, whatever its revision", () => {
+  const hour = Date.UTC(2027, 0, 1) / HOUR_MS;
+  const chooseAfter = (revision: number) =>
+    chooseBackup([backupAt(hour, 9), backupAt(hour + 2, revision, 8n)], Infinity, String);
+  const restored = 9 + countToSkip(9, (hour + 1) * HOUR_MS);
+  assertEquals(chooseAfter(restored)?.revision, restored);
+  assertThrows(() => chooseAfter(5_000_000_000), Error, "backups of 2 clusters");
 });
 
 Deno.test("chooseBackup() takes the highest revision of backups that began together", () => {
