@@ -14,6 +14,7 @@ const TTL_MS = 10_000;
 class TimelineDatabase extends OrderingDatabase {
   current = 1;
   recorded: string | null = null;
+  isReadable = true;
 
   /** Returns a function that promotes a standby which lacks all later writes. */
   override detachStandby(): () => void {
@@ -28,7 +29,7 @@ class TimelineDatabase extends OrderingDatabase {
 
   override async read(from: number): Promise<db.LogTail> {
     const timeline = { current: `${this.current}`, recorded: this.recorded };
-    return { ...await super.read(from), timeline };
+    return { ...await super.read(from), ...this.isReadable && { timeline } };
   }
 
   override async append(append: db.Append): Promise<db.Appended | null> {
@@ -40,7 +41,7 @@ class TimelineDatabase extends OrderingDatabase {
   }
 
   #isOutdated({ timeline }: db.Append): boolean {
-    return timeline !== undefined && timeline !== `${this.current}`;
+    return timeline !== undefined && (!this.isReadable || timeline !== `${this.current}`);
   }
 
   recordTimeline(timeline: string): Promise<void> {
@@ -212,4 +213,13 @@ Deno.test("a store that has never recorded a timeline makes no lock wait", () =>
     Object.assign(it.database, { current: 5, recorded: null });
     assertEquals(await isFree(await it.client()), true);
     assertEquals(it.database.recorded, "5");
+  }));
+
+Deno.test("writes continue once the role may no longer read the timeline", () =>
+  new FailingOver().run(async (it) => {
+    const client = await it.client();
+    await client.put("k", "before");
+    it.database.isReadable = false;
+    await client.put("k", "after");
+    assertEquals((await client.get("k"))?.text(), "after");
   }));

@@ -8,7 +8,7 @@ export const LOST_PAST_MUTANTS: readonly Mutant[] = [
   {
     name: "a lost past: an append reaches a new primary that no read has seen",
     file: "backend/serverless/log/failover_wait.ts",
-    search: "state.timeline = timeline.current;",
+    search: "state.timeline = timeline?.current;",
     replace: "",
     caughtBy: [FAILOVER_TEST, "tryAcquire() fails in a session that was already open"],
   },

@@ -68,9 +68,10 @@ export class FailoverWait {
 
   /** Call it when a read has reached the tip, before any lock can expire. */
   atTip({ timeline, mayBeDeposed }: LogTail): void {
-    if (timeline === undefined) return;
     const { state, leases, clock } = this.#context;
-    state.timeline = timeline.current;
+    // If the role may no longer read the timeline, no append could meet the old one.
+    state.timeline = timeline?.current;
+    if (timeline === undefined) return;
     const isRecorded = timeline.recorded === timeline.current;
     if (isRecorded) this.#noticedMs = null;
     else if (this.#mustRestartLocks) leases.locks.restartAll();
