@@ -4,6 +4,7 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
+import { existsSync } from "node:fs";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { openStore } from "../../../src/host/serverless/mod.ts";
 import { Machine } from "../../../src/core/state_machine/machine.ts";
@@ -177,7 +178,10 @@ Deno.test("nothing starts empty after kvorum snapshot restore has found no backu
   const cli = new CliRunner("");
   const openStored = () => openStore({ database: sqliteDatabase(`${dir}/app.db`) });
   const targets = [`--data-dir ${dir}/data`, `--backend sqlite:${dir}/app.db`];
-  for (const file of ["missing", "half"]) {
+  // A destination that does not exist yet has no backup to choose, so it marks no target.
+  for (const target of targets) await cli.fails(`snapshot restore ${dir}/backups ${target}`);
+  assertEquals(["data", "app.db"].filter((name) => existsSync(`${dir}/${name}`)), []);
+  for (const file of ["missing.snapshot", "half"]) {
     for (const target of targets) await cli.fails(`snapshot restore ${dir}/${file} ${target}`);
     await assertRejects(() => openStorage("auto", `${dir}/data`), Error, "was interrupted");
     await assertRejects(openStored, Error, "did not finish");

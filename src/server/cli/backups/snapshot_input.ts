@@ -28,6 +28,8 @@ import type { Terminal } from "../io/terminal.ts";
 
 /** The URL of one object. Any other `s3://` URL is a destination. */
 const OBJECT_URL = /^(s3:\/\/[^?]+)\/([\w.=-]+\.(?:snapshot|age|gz|db))(\?.*)?$/;
+/** A missing path with such an ending is a file. Any other is a destination without backups. */
+const FILE_ENDING = /\.(?:snapshot|age|gz|db)$/;
 
 /** A key of age. It needs the key's digits, because a file may be named `age-secret-key-prod`. */
 const PRIVATE_KEY = /age-(?:secret-key|plugin)-[\w-]*1[a-z0-9]{20}/i;
@@ -130,7 +132,9 @@ async function sourceOf(
   { args: [argument], terminal: { signal } }: Invocation,
   resources: AsyncDisposableStack,
 ): Promise<Source> {
-  const isDirectory = () => stat(argument).then((it) => it.isDirectory(), ifMissing(false));
+  // Throwing here leaves the target unmarked, so that a first deployment can start empty.
+  const ifMissingFile = FILE_ENDING.test(argument) ? ifMissing(false) : undefined;
+  const isDirectory = () => stat(argument).then((it) => it.isDirectory(), ifMissingFile);
   const isDestination = isBucketUrl(argument) ||
     !STDIN_NAMES.includes(argument) && await isDirectory();
   if (!isDestination) return { location: argument, open: () => openFileContent(argument, signal) };
