@@ -111,10 +111,8 @@ Deno.test("revert() refuses a changed expiry, and a key with a TTL that only res
     const [first, second] = [await client.leases.grant(60), await client.leases.grant(6_000)];
     await client.put("f/longer", "admin", { ttlSeconds: 60 });
     await client.put("f/unchanged", "admin", { ttlSeconds: 60 });
-    await client.put("f/rewritten", "admin", { lease: first.id });
     const { revision: to } = await client.put("f/moved", "admin", { lease: first.id });
     await client.put("f/longer", "admin", { ttlSeconds: 6_000 });
-    await client.put("f/rewritten", "admin", { lease: first.id });
     await client.put("f/moved", "admin", { lease: second.id });
     const lookalike = "f/write/1234567890123456789";
     const { revision } = await client.put(lookalike, "admin", { ttlSeconds: 60 });

@@ -82,10 +82,10 @@ export class RevertPlan {
     if (this.#putBytes > REQUEST_BYTES_LIMIT) throw tooLargeError("its values exceed a request");
   }
 
-  /** Each write of a key with its own TTL may set another expiry, under the same lease ID. */
+  /** Any write of a key with a lease may have set another expiry, which no journal records. */
   #isSame(before: KeyValue, after: KeyValue): boolean {
-    return equalBytes(before.value, after.value) && before.lease === after.lease &&
-      (before.modRevision === after.modRevision || !this.#hasOwnTtl(before));
+    const hasLease = before.lease !== 0n || after.lease !== 0n;
+    return hasLease ? before.modRevision <= this.to : equalBytes(before.value, after.value);
   }
 
   #hasOwnTtl(kv: KeyValue): boolean {
