@@ -116,7 +116,7 @@ test(
 
     a.loseDisk();
     const backup = Uint8Array.from(chunks.flatMap((chunk) => [...chunk]));
-    await kvorum.restoreMember(backup, { storage: a.storage, name: "a" });
+    await kvorum.restoreMember(backup, { storage: a.storage, name: "a", clock: all.clock });
     await a.start({ peers, clusterId: id });
     const [, clusterId] = /set the option clusterId to (\w+)/.exec(a.failure);
     assertNotEquals(clusterId, id);

@@ -42,7 +42,12 @@ test("a wrong secret is reported on both sides", async (all, a, b) => {
 test("restoreMember() continues above bumpRevision", async (all, a, b, c, d) => {
   await form(all, [d]);
   const backup = await backupOf(all.connect(d));
-  await kvorum.restoreMember(backup, { storage: a.storage, name: "a", bumpRevision: 1_000 });
+  await kvorum.restoreMember(backup, {
+    storage: a.storage,
+    name: "a",
+    bumpRevision: 1_000,
+    clock: all.clock,
+  });
   await startAll([a, b, c], { peers: urlsOf(a, b, c) });
   await untilReady(all, a, b, c);
   assertEquals(await read(all, c), "v");
@@ -54,7 +59,7 @@ test("restoreMember() never leads to an empty or a second store", async (all, a,
   await form(all, [a]);
   const backup = await backupOf(all.connect(a));
   const restore = ({ storage, name }, bytes = backup) =>
-    kvorum.restoreMember(bytes, { storage, name });
+    kvorum.restoreMember(bytes, { storage, name, clock: all.clock });
   a.kill();
   await assertRejects(() => restore(a), kvorum.StorageError, "holds data");
   await assertRejects(() => restore(b, backup.subarray(1)), Error, "checksum mismatch");
@@ -90,7 +95,8 @@ for (const step of ["download", "segments", "identity"]) {
         storage.saveSnapshot = (manifest, segments) =>
           manifest.segments.length > 0 ? fail() : save(manifest, segments);
       }
-      const restore = (source, storage) => kvorum.restoreMember(source, { storage, name: "b" });
+      const restore = (source, storage) =>
+        kvorum.restoreMember(source, { storage, name: "b", clock: all.clock });
       await assertRejects(() => restore(download(), storage), Error, "cut off");
       await b.start();
       assertStringIncludes(b.failure, "interrupted restore");

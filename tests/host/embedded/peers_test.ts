@@ -308,7 +308,11 @@ test("a restored member starts only when the others are empty", async (all, a, b
   const backup = Uint8Array.from(chunks.flatMap((chunk) => [...chunk]));
   for (const program of [a, b]) {
     program.loseDisk();
-    await kvorum.restoreMember(backup, { storage: program.storage, name: program.name });
+    await kvorum.restoreMember(backup, {
+      storage: program.storage,
+      name: program.name,
+      clock: all.clock,
+    });
     await program.start({ peers });
     assertEquals(await read(all, program), "unavailable");
     await program.reported("https://c.test:443 holds another cluster");
