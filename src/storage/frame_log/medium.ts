@@ -84,6 +84,7 @@ export interface Medium {
   /**
    * Creates an object that nothing refers to yet. It must be whole and durable only before the
    * next `writeObject` takes effect. The bytes are valid until the promise settles.
+   * @internal
    */
   stageObject?(name: string, bytes: Uint8Array): Promise<void>;
   /** Removes an object if it exists. The removal need not survive a power loss. */
