@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { sized } from "../support/size.ts";
 import { excessesOf, readBounds } from "./faulty_member/bounds.ts";
 import { FAULT_ROWS, ROWS } from "./faulty_member/rows.ts";
 import { runRow } from "./faulty_member/run_row.ts";
@@ -9,9 +10,19 @@ Deno.test("Every row of the table of faults has bounds", () => {
   assertEquals(Object.keys(BOUNDS).sort(), Object.keys(ROWS).sort());
 });
 
-for (const [name, row] of Object.entries(ROWS)) {
+/** The gate's rows: one fault of each kind, and the burst that shows a member's queue. */
+const SAMPLE = [
+  "leader: killed",
+  "leader: hung disk",
+  "leader: cut from all",
+  "follower: 1 Mbit/s",
+  "leader: accepted dead",
+  "leader: 10 Mbit/s, one's burst",
+];
+
+for (const name of sized(SAMPLE, Object.keys(ROWS))) {
   Deno.test(`Clients stay within their bounds (${name})`, async () => {
-    assertEquals(excessesOf(await runRow(row, 1), BOUNDS[name]), []);
+    assertEquals(excessesOf(await runRow(ROWS[name], 1), BOUNDS[name]), []);
   });
 }
 
