@@ -10,8 +10,8 @@
  * silent-accepted and silent-dialled. The controls are all:healthy, all:slow-links and
  * all:slow-disks.
  *
- * A system is `etcd`, `serve` or `embedded`; the default is the last two. `serve@0.11.0` runs that
- * release. In `serve@0.11.0+current`, the faulty member runs the first version, and the other
+ * A system is `etcd`, `serve` or `embedded`; the default is the last two. `serve@X.Y.Z` runs that
+ * release. In `serve@X.Y.Z+current`, the faulty member runs the first version, and the other
  * members and the clients run the second.
  *
  * A fault lasts 22 s by default. `--jobs` runs that many trials at once (default 1); each needs

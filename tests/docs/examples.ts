@@ -1,5 +1,4 @@
 /** Reads the examples out of the Markdown. docs/internals/documentation.md describes the format. */
-import { isFile } from "../../tools/source_files.ts";
 
 /** A `ts` block, or one command of a `console` block. */
 export interface Example {
@@ -18,15 +17,13 @@ export interface Example {
 const BLOCK = /^```(\w*)\n(.*?)^```$/gms;
 const RUNTIME_LINE = /^\/\/ (Deno(?:(?:,| and) (?:Bun|Node))*|Browser(?: worker)?)(?:[:.].*)?\n/;
 
-/** The README, `UPGRADING.md`, and every page below `docs/` and `src/`. */
+/** The README, and every page below `docs/` and `src/`. */
 export function pagesOf(root: string): string[] {
   const below = (folder: string): string[] =>
     [...Deno.readDirSync(`${root}/${folder}`)].flatMap(({ name, isDirectory }) =>
       isDirectory ? below(`${folder}/${name}`) : name.endsWith(".md") ? [`${folder}/${name}`] : []
     );
-  // Only the manual of 0.14.0 has UPGRADING.md.
-  const atRoot = ["README.md", "UPGRADING.md"].filter((page) => isFile(root, page));
-  return [...atRoot, ...below("docs").sort(), ...below("src").sort()];
+  return ["README.md", ...below("docs").sort(), ...below("src").sort()];
 }
 
 /** The examples of one page, in order. */

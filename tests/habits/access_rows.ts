@@ -119,7 +119,7 @@ export const ACCESS_ROWS: Table = {
       },
     ],
     ["revoke { prefix, from }", revoked([BOUNDED, "a"], BOUNDED), { gives: "a" }],
-    ["revoke of the whole prefix that 0.12.0 stored", revoked([{ prefix: "log/" }], BOUNDED), {
+    ["revoke of a range stored as its whole prefix", revoked([{ prefix: "log/" }], BOUNDED), {
       gives: "",
     }],
     ["revoke of both grants", revoked([{ prefix: "log/" }, BOUNDED], BOUNDED), { gives: "" }],

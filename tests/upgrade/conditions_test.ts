@@ -1,5 +1,5 @@
 // Clients and servers of different releases meet, and some errors differ only in their message. The
-// sentences here are those of 0.5.0: add to them, but never change one.
+// sentences here are released: add to them, but never change one.
 import { assert, assertEquals } from "@std/assert";
 import { limitError, rpcError } from "../../src/api/errors.ts";
 import { rangeTooLarge, TooMuchDataError } from "../../src/api/services/byte_limits.ts";

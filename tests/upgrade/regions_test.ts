@@ -10,7 +10,7 @@ import { hashOf, replace } from "./rolling.ts";
 
 /** Low enough that restarted members receive snapshots from the other release. */
 const FLAGS = ["--snapshot-count", "20", "--snapshot-catchup-entries", "5"];
-/** The large value travels in parts, but 0.10.0 can still carry it without an election. */
+/** The large value travels in parts, but is too small to cause an election. */
 const WRITERS = [{ valueBytes: 10, pauseMs: 0 }, { valueBytes: 100_000, pauseMs: 1_500 }];
 
 Deno.test({

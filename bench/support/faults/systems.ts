@@ -21,7 +21,7 @@ export async function etcdSystem(path: string, directory: string): Promise<Syste
   return { faulty: member, healthy: member, clients: [`${directory}/clients`] };
 }
 
-/** The system of a name such as `serve@0.11.0+current`, or null if the name is invalid. */
+/** The system of a name such as `serve@X.Y.Z+current`, or null if the name is invalid. */
 export async function kvorumSystem(name: string): Promise<System | null> {
   const [, host, faulty = CURRENT, healthy = faulty] =
     /^(serve|embedded)(?:@([^+]+)(?:\+(.+))?)?$/.exec(name) ?? [];

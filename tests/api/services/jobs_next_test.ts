@@ -192,7 +192,7 @@ const due = (i, priority) =>
 const record = (json) => [op.put(`__q/.retry/0000000000000001/${ITEM}.1`, json)];
 const BLOCKERS = {
   "a large item": [op.put(`q/${ITEM}`, new Uint8Array(300_000))],
-  "an item of release 0.2": [op.put("q/17000000000000000000001", "")],
+  "an item of the first layout": [op.put("q/17000000000000000000001", "")],
   "an abandoned job": [op.put(`__q/.active/${ITEM}.1`, '{"attempts":1}'), op.put(`q/${ITEM}`, "")],
   "a successor": record(`{"attempts":0,"after":"${ITEM}.2"}`),
   "a record that is not JSON": record("{"),

@@ -130,7 +130,7 @@ Deno.test("MaintenanceService.downgrade() reports whether a rollback is possible
     await assertRejects(() => send(action, version), RpcError, message);
   }
   assertEquals((await send(DowngradeAction.ENABLE, "3.5")).version, "3.6");
-  // 0.2.0 supports level 3.
+  // A level that the previous release supports still allows a downgrade.
   await member.propose(CommandKind.Level, encodeNumberBody(3));
   assertEquals((await send(DowngradeAction.VALIDATE, "3.5")).version, "3.6");
   Object.defineProperty(member.machine, "level", { value: LEVEL_BEFORE + 1 });

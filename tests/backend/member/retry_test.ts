@@ -40,7 +40,7 @@ Deno.test("Member returns the result of an evicted request through any member", 
   const original = await cluster.wait(put(cluster.leader!, REQUEST));
   for (const node of cluster.nodes) {
     await cluster.wait(visit(node));
-    // Without an age, as a client of 0.4.0 sends it.
+    // The retry does not state its age.
     assertEquals(await cluster.wait(put(node, REQUEST)), original);
   }
   await assertRevision(cluster, 32);

@@ -67,7 +67,7 @@ Deno.test("parseConnectionString() takes from the environment what the URL leave
   assertThrows(() => modeOf("", { PGSSLCRL: "x" }), TypeError, "PGSSLCRL is not supported");
 });
 
-Deno.test("parseConnectionString() ignores, with a warning, what 0.3.0 ignored safely", () => {
+Deno.test("parseConnectionString() ignores, with a warning, the parameters that are safe to ignore", () => {
   const parse = (query: string) => parseConnectionString(`postgres://u:p@h/db?${query}`, {});
   const queries = [
     "s3cret",

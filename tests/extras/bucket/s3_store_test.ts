@@ -80,7 +80,7 @@ Deno.test("a store works in a bucket whose Object Lock requires a checksum", asy
   assertEquals(await writeTwice(server), 2);
 });
 
-Deno.test("a store sends an ordinary bucket only the headers that 0.6.0's CORS rules allow", async () => {
+Deno.test("a store sends an ordinary bucket only the headers that existing CORS rules allow", async () => {
   await using server = new FakeS3();
   const names = new Set();
   server.intercept = ({ headers }) => headers.forEach((_, name) => names.add(name));

@@ -64,11 +64,11 @@ const WAITING = {
     await client.put(`__q/.active/${id}`, JSON.stringify({ attempts: 1, source }));
     for (const part of ["00000", "00001"]) await client.put(`__q/.data/${id}/${part}`, "j");
   }],
-  "left by release 0.2": [
+  "left below taken/": [
     "waiting",
     ({ client }) => client.put("__q/taken/17322720001230000000001", "job"),
   ],
-  "delayed by release 0.4": ["delayed", async ({ client }) => {
+  "delayed without a priority in its key": ["delayed", async ({ client }) => {
     const id = "17322720001230000000001.0123";
     const due = String(Math.ceil(client.clock.wallMs()) + 5_000).padStart(16, "0");
     await client.put(`__q/.data/${id}/00000`, "job");

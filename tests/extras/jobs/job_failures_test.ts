@@ -183,7 +183,7 @@ Deno.test("a worker reports jobs stored with put, and adopt() hands them to it",
     const [session] = await sessions(1);
     await Lock.acquire(session, "q");
     for (let i = 0; i < 40; i++) await new Queue(client, "q/a").enqueue("another queue");
-    await client.put("__q/taken/held", "running under release 0.2");
+    await client.put("__q/taken/held", "running in the first layout");
     await client.put("__q/hands/held", "", { lease: session.lease });
     const reports = [];
     const onError = ({ message }, { item, attempt }) =>

@@ -370,7 +370,7 @@ Deno.test("a requeued dead letter keeps its priority", () =>
   }));
 
 for (const [count, jobIdOf] of [[126, () => undefined], [125, String]]) {
-  Deno.test(`a transaction takes ${count} delayed jobs, as in release 0.4`, () =>
+  Deno.test(`a transaction takes ${count} delayed jobs`, () =>
     withClient(async ({ client }) => {
       const queue = new Queue(client, "q");
       const jobs = Array.from(

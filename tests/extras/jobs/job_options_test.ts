@@ -39,7 +39,7 @@ testOnBoth(
 );
 
 for (const [length, perMs] of [[200, 200], [sized(300, 1_300), 90]]) {
-  Deno.test(`a backlog of ${length} items written by release 0.2 runs in arrival order`, () =>
+  Deno.test(`a backlog of ${length} items of the first layout runs in arrival order`, () =>
     withEachClaimer(async ({ client }) => {
       const items = numbers(length);
       const keyOf = (i) =>
@@ -194,7 +194,7 @@ Deno.test("a jobId admits one job until that is done or dead", () =>
     const [{ attempts, jobId, error }] = await deadLetters(client);
     assertEquals([attempts, jobId, error], [1, "order/7", "NonRetryableError: invalid"]);
     assertEquals(await again("b"), true);
-    // A worker of release 0.3 deletes the job, and not the key of its jobId.
+    // In the first layout, the key of a jobId can outlive its job.
     const [{ id }] = await Array.fromAsync(queue.list("waiting"));
     for (const prefix of ["__q/.retry/", `__q/.data/${id}/`]) await client.delete({ prefix });
     assertEquals([await again("c"), await again("d")], [true, false]);

@@ -247,7 +247,7 @@ Deno.test("work() runs as many jobs at a time as its concurrency, and no more", 
     assertEquals(new Set(texts(await done)).size, 100);
   }));
 
-Deno.test("work() takes over a job that a worker of release 0.2 left behind, and no other", () =>
+Deno.test("work() takes over an abandoned job of the first layout, and no other", () =>
   withEachClaimer(async ({ client }) => {
     const { id: lease } = await client.leases.grant(60);
     await client.put("__q/taken/17322720001230000000001", "abandoned");

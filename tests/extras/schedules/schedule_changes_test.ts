@@ -45,7 +45,7 @@ Deno.test("a changed time zone does not repeat the day's run", () =>
     assertEquals(await deploy(fixture, 0, { cron: "0 3 * * *", timeZone: "America/Lima" }), []);
   }));
 
-Deno.test("a schedule of release 0.5 keeps its missed runs, and its rule is stored before a run", () =>
+Deno.test("a schedule without a stored rule keeps its missed runs, and stores one before a run", () =>
   withClient(async (fixture) => {
     await fixture.client.put("s", new Date(0).toISOString());
     assertEquals(await deploy(fixture, 2.5, { cron: "@hourly" }), [1, 2]);

@@ -154,7 +154,7 @@ Deno.test("chooseBackup() takes the highest revision of backups that began toget
   assertEquals(listedBy(...together, restarted), [together[1].name, restarted.name]);
 });
 
-Deno.test("backupsAmong() reads a name's history and writer, which 0.15.0 takes for no backup", () => {
+Deno.test("backupsAmong() reads a name's lineage and writer", () => {
   const file = named(restartAt(1, 9), "a1", "manual");
   assertEquals(
     file.name,

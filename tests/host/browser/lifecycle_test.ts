@@ -10,7 +10,7 @@ import { lacks } from "../../support/programs.ts";
 
 const ignore = lacks("chromium");
 
-/** The database in which release 0.1 stored a replica. */
+/** The database of a Raft learner, which no replica reads. */
 const OLD_DATABASE = "kvorum-browser-browser";
 
 Deno.test(

@@ -162,7 +162,7 @@ Object.assign(globalThis, {
       await settled(indexedDB.deleteDatabase("kvorum-browser-raced-copy-owner"));
       return outcome;
     },
-    /** Stores a copy where and how 0.2.0 did: without the fields that came later. */
+    /** Stores a copy in the database whose name has no owner, with only the first fields. */
     async downgradeCopy(owner: number[]): Promise<void> {
       const [name] = await copies();
       const own = await openDatabase(name);
@@ -252,7 +252,7 @@ Object.assign(globalThis, {
     close: () => replica.close(),
     /** @returns the error as text, or "forgotten" */
     forget: () => forgetBrowserReplica().then(() => "forgotten", String),
-    /** Creates the database that release 0.1 left behind. */
+    /** Creates the database that a Raft learner has left behind. */
     leaveOldData(): Promise<void> {
       return new Promise((resolve) => {
         const request = indexedDB.open("kvorum-browser-browser", 1);

@@ -53,7 +53,7 @@ Deno.test("objectDatabase() pages new stores unless the level is lower, and conv
   assertEquals(policyOf({ cacheBytes: MIB }).cacheBytes, MIB);
 });
 
-Deno.test("objectDatabase() tries one conversion after a store outgrows the limits of release 0.4", () => {
+Deno.test("objectDatabase() tries one conversion after a store outgrows its memory limit", () => {
   const storage = {};
   const limits = [{}, { quotaBytes: 64 * MIB }].map((it) => policyOf(it, storage).memoryLimit);
   assertEquals(limits.map(({ byteLength }) => byteLength / MIB), [16, 32]);

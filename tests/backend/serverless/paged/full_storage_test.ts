@@ -83,7 +83,7 @@ for (const megabytes of [0.6, 1.5, 3, 8]) {
     async (it) => {
       let client = await it.wake();
       const count = await fill(it, client, megabytes * 1e6);
-      // Release 0.5 appended a delete without a check.
+      // A stored log may end with a delete for which no space was reserved.
       it.database.pages.reserve = () => true;
       await client.delete({ from: keyOf(10), to: keyOf(count) });
       await assertRejects(() => defragment(client), Error, "full");

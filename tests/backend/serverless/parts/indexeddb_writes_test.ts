@@ -3,8 +3,8 @@ import { appendEntry } from "../../../../src/backend/serverless/adapters/indexed
 import { EMPTY_TIP } from "../../../../src/backend/serverless/database.ts";
 import { replaceTimers } from "../../../support/virtual_time.ts";
 
-// In a browser, this takes over a thousand snapshots, or thousands of entries of 0.4.0, during a
-// freeze.
+// The connection is a fake, because a real tab would have to stay frozen for over a thousand
+// snapshots.
 Deno.test("appendEntry() writes nothing on the strength of a read from before a freeze", async () => {
   using time = replaceTimers();
   let tip = EMPTY_TIP;

@@ -281,7 +281,7 @@ Deno.test("SubclassAlarm ignores the attempts at an alarm of another time", asyn
   const alarm = subclassAlarm(storage, () => {});
   await alarm.setAlarm(5);
   await alarm.run(new Budget(() => {}));
-  // Version 0.7.0 sets an alarm without deleting the attempts.
+  // The storage now has a new alarm beside the attempts at the old one.
   new ObjectNote(storage, "alarm").write(6);
   alarm.load();
   assertEquals([alarm.dueMs, await alarm.beginInvocation()], [6, 0]);
