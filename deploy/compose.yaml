@@ -20,8 +20,8 @@ x-member: &member
     - --peers=http://a:2380,http://b:2380,http://c:2380
     - --expected-cluster-id=${CLUSTER_ID:-}
     - --auth-root-password-file=/run/secrets/root-password
-  # A member keeps its keys and their history in memory, and compacts only near its quota of 2 GiB,
-  # so it can grow to 3.3 GiB. To stay within this reservation, add --quota-backend-bytes=67108864.
+  # A member keeps its keys and their history in memory, up to its quota of 2 GiB, so it can grow
+  # to 3.3 GiB. To stay within this reservation, add --quota-backend-bytes=67108864.
   # See "Memory" in docs/hosts/embedding.md.
   mem_reservation: 512m
   secrets: [root-password]

@@ -78,9 +78,9 @@ spec:
             - --peers=http://kvorum-0.kvorum-peers:2380,http://kvorum-1.kvorum-peers:2380,http://kvorum-2.kvorum-peers:2380
             - --expected-cluster-id=$(CLUSTER_ID)
             - --auth-root-password-file=/run/secrets/kvorum/root-password
-          # A member keeps its keys and their history in memory, and compacts only near its quota of
-          # 2 GiB, so it can grow to 3.3 GiB. To stay within this request, add
-          # --quota-backend-bytes=67108864. See "Memory" in docs/hosts/embedding.md.
+          # A member keeps its keys and their history in memory, up to its quota of 2 GiB, so it can
+          # grow to 3.3 GiB. To stay within this request, add --quota-backend-bytes=67108864.
+          # See "Memory" in docs/hosts/embedding.md.
           resources:
             requests: { memory: 512Mi }
           env:

@@ -65,8 +65,8 @@ export interface ObjectOptions {
   readonly cacheBytes?: number;
   /**
    * The revisions of history that automatic compaction keeps; `Infinity` disables it. The default
-   * keeps 10,000, or as much history as the store has live data if that is more. It keeps less if
-   * that takes over an eighth of the quota or the store is full.
+   * keeps 10,000 revisions or as many bytes as the live data, whichever is more. It keeps less if
+   * that exceeds an eighth of the quota, or if the store is full.
    */
   readonly retainedRevisions?: number;
   /**

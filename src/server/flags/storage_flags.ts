@@ -65,9 +65,8 @@ export const STORAGE_FLAGS: readonly ServeFlag[] = [
   ETCD.text(
     "auto-compaction-retention",
     "How much history to keep. In periodic mode, a number of hours or a duration such as " +
-      "30m; in revision mode, a number of revisions. 0 keeps all. If unset, a member keeps " +
-      "five minutes, or 32 MiB, or a quarter of the store's size, whichever is most, and less " +
-      "when the store nears its quota or a voter its memory limit.",
+      "30m; in revision mode, a number of revisions. 0 keeps all. If unset, the default " +
+      "compaction applies (docs/operate/cluster.md).",
   ),
   ETCD.number(
     "quota-backend-bytes",
