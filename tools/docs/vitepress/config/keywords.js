@@ -35,6 +35,7 @@ export const KEYWORDS = {
   "build/locks#semaphores": "limit concurrent concurrency most permits",
   "build/locks#leader-election":
     "elect primary master singleton active standby instance lose leadership",
+  "build/partitions#partitions": "shard sharding rebalance assign consumer group owner",
   "build/jobs#job-queues": "background worker task enqueue concurrency parallel priority",
   "build/jobs#run-a-job-once": "exactly twice duplicate idempotent delivery worker crashes",
   "build/jobs#retries-and-dead-letters":
