@@ -1,15 +1,17 @@
 /**
  * Short programs on the installed package, each beside its peer: one `kvorum get`, `openStore` and
- * a get, and `snapshot restore` of 50,000 keys.
+ * a get, and `snapshot restore` of 50,000 keys. The row `bundle` runs the program of `openStore` as
+ * a minified bundle, without and with `NODE_COMPILE_CACHE`; its peer is the unbundled program.
  *
- * deno task bench startup [--rows get,open,restore] [--rounds N] [--project DIR] [--etcd PATH]
- *   [--etcdutl PATH]
+ * deno task bench startup [--rows get,open,bundle,restore] [--rounds N] [--project DIR]
+ *   [--etcd PATH] [--etcdutl PATH]
  *
  * `--project` names a project with the package installed; by default the checkout is packed.
  *
  * The package runs from Node.js 26, with only `PATH` and `HOME` set. CPU time and memory include
  * all child processes. A first round, which is discarded, fills the caches.
  */
+import { npmProgram } from "../tests/runtimes/npm_program.ts";
 import { ETCD, LocalCluster, type Program } from "../tests/support/local_cluster.ts";
 import { flag, integerFlag, refuse } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
@@ -19,6 +21,11 @@ import { compared } from "./support/ratios.ts";
 
 const RESTORED_KEYS = 50_000;
 const VALUE_BYTES = 256;
+const OPEN_STORE = `import { openStore } from "@kvorum/kvorum/serverless";
+  import { sqliteDatabase } from "@kvorum/kvorum/serverless/sqlite";
+  const { client } = await openStore({ database: sqliteDatabase("store.db") });
+  if (await client.get("k") === null) await client.put("k", "v");
+  process.exit();`;
 
 await using stack = new AsyncDisposableStack();
 const home = stack.adopt(await Deno.makeTempDir(), (it) => Deno.remove(it, { recursive: true }));
@@ -80,18 +87,24 @@ async function get(): Promise<void> {
 }
 
 async function open(): Promise<void> {
-  const store = `import { openStore } from "@kvorum/kvorum/serverless";
-    import { sqliteDatabase } from "@kvorum/kvorum/serverless/sqlite";
-    const { client } = await openStore({ database: sqliteDatabase("store.db") });
-    if (await client.get("k") === null) await client.put("k", "v");
-    process.exit();`;
   const table = `import { DatabaseSync } from "node:sqlite";
     const database = new DatabaseSync("table.db");
     database.exec("create table if not exists t as select 'k' as k, 'v' as v");
     database.prepare("select v from t where k = 'k'").get();
     process.exit();`;
   const title = "openStore and a get / node:sqlite";
-  await compare(title, nodeScript("store", store), nodeScript("table", table));
+  await compare(title, nodeScript("store", OPEN_STORE), nodeScript("table", table));
+}
+
+async function bundle(): Promise<void> {
+  const unbundled = nodeScript("store", OPEN_STORE);
+  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
+  const flags = ["--bundle", "--minify", "--platform=node", "--format=esm"];
+  await timed([esbuild, "store.mjs", ...flags, "--outfile=bundle.mjs"]);
+  const bundled: Program = [NODE, "bundle.mjs"];
+  await compare("openStore and a get, bundled / unbundled", bundled, unbundled);
+  const cached: Program = ["env", "NODE_COMPILE_CACHE=compiled", ...bundled];
+  await compare("The same, bundled and with NODE_COMPILE_CACHE / with neither", cached, unbundled);
 }
 
 async function restore(): Promise<void> {
@@ -107,7 +120,7 @@ async function restore(): Promise<void> {
   );
 }
 
-const ROWS = new Map([["get", get], ["open", open], ["restore", restore]]);
+const ROWS = new Map([["get", get], ["open", open], ["bundle", bundle], ["restore", restore]]);
 const rows = flag("rows", [...ROWS.keys()].join()).split(",")
   .map((name) => ROWS.get(name) ?? refuse(`Unknown row "${name}": see --help`));
 say("Kvorum / its peer; lower is better");
