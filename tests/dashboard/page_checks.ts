@@ -9,6 +9,7 @@ const DOCUMENTED = [
   "dashboard",
   "databases",
   "jobs",
+  "journal",
   "keys",
   "playground",
   "playground_phone",
@@ -22,6 +23,8 @@ export const LAPTOP = { width: 1366, height: 768 };
 export const PHONE = { width: 390, height: 844 };
 
 type Page = ChromiumPage["page"];
+
+const SLOW_FRAME_MS = 250;
 
 /**
  * A script that slows animation loops to four frames per second. Without a GPU, the cluster's
@@ -40,7 +43,8 @@ export const SLOW_ANIMATIONS = `{
         isDrawing = false;
       }
     };
-    return isDrawing ? -setTimeout(() => run(performance.now()), 250) : request(run);
+    if (!isDrawing) return request(run);
+    return -setTimeout(() => run(performance.now()), ${SLOW_FRAME_MS});
   };
   window.cancelAnimationFrame = (id) => id < 0 ? clearTimeout(-id) : cancel(id);
 }`;
@@ -79,5 +83,7 @@ export async function picture(page: Page, name: string, fullPage = false): Promi
   if (PICTURES === undefined || PICTURES === "docs/images" && !DOCUMENTED.includes(name)) return;
   await page.bringToFront();
   await page.evaluate("scrollTo(0, 0)");
+  // A slowed canvas draws its next frame before this timer fires.
+  await page.evaluate(`new Promise((resolve) => setTimeout(resolve, ${SLOW_FRAME_MS}))`);
   await page.screenshot({ path: `${PICTURES}/${name}.png`, fullPage });
 }

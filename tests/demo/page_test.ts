@@ -220,6 +220,14 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
     assertStringIncludes(await page.locator("code").textContent() ?? "", `--seed ${seed}`);
     await press("4×");
     await leader.waitFor();
+    // The story's first partition spares the leader, so the picture shows the later election.
+    const slider = page.getByRole("slider");
+    const share = await page.getByTitle(/leads term 2$/).first()
+      .evaluate(({ style }) => parseFloat(style.left) / 100);
+    const { min, max, step } = await slider.evaluate(({ min, max, step }) => ({ min, max, step }));
+    const stepCount = Math.ceil(share * (max - min) / step);
+    await slider.fill(`${Number(min) + stepCount * step}`);
+    await member(/leader/).filter({ hasText: "term 2" }).waitFor();
     await picture(page, "replay");
     assertEquals(await axeViolations(page), []);
     await page.setViewportSize({ width: 360, height: 740 });
