@@ -14,14 +14,22 @@ type PlainJson =
   | { readonly [name: string]: PlainJson };
 
 /**
+ * Mapping a recursive tuple never ends, so a plain tuple stays as it is. Arrays and objects skip
+ * that test, which TypeScript cannot decide for a type that contains a type parameter.
+ * @internal
+ */
+type JsonifiedTuple<T> = T extends PlainJson ? T : { [At in keyof T]: Jsonified<T[At]> };
+
+/**
  * The type that a value of type `T` has after it was stored as JSON. A `Date` becomes a string, and
- * any other object with `toJSON` becomes the result of that method. Plain JSON stays `T`, and so do
- * promises and functions, which TypeScript infers for `T` in an async function.
+ * any other object with `toJSON` becomes the result of that method. Plain JSON keeps its shape.
+ * Promises and functions stay `T`, because TypeScript infers them for `T` in an async function.
  */
 export type Jsonified<T> = T extends { toJSON(): infer Json } ? Json
-  : T extends PlainJson | PromiseLike<unknown> | ((...args: never[]) => unknown) ? T
+  : T extends string | number | boolean | PromiseLike<unknown> | ((...args: never[]) => unknown) ? T
+  : T extends readonly unknown[] & { 0: unknown } ? JsonifiedTuple<T>
   : T extends readonly (infer Item)[]
-    ? keyof T & "0" extends never ? Jsonified<Item>[] : { [At in keyof T]: Jsonified<T[At]> }
+    ? keyof T & "0" extends never ? Jsonified<Item>[] : JsonifiedTuple<T>
   : T extends object ? { [Name in keyof T]: Jsonified<T[Name]> }
   : T;
 
@@ -78,7 +86,8 @@ function rejectChanged(this: Fields, name: string, value: unknown): unknown {
     throw new TypeError("Cannot store an invalid date, which JSON writes as null: pass null");
   }
   if (typeof value !== "object" || value === null) return value;
-  if (ArrayBuffer.isView(value) || ArrayBuffer.isView(given)) {
+  const isBuffer = ArrayBuffer.isView(given) && (value as Fields).type === "Buffer";
+  if (isBuffer || ArrayBuffer.isView(value)) {
     throw new TypeError(
       "Cannot store bytes as JSON, which reads them back as an object: encode them as text, " +
         "as with base64, or use another codec",

@@ -88,6 +88,12 @@ Deno.test("typed values, jobs and metadata refuse what JSON would change", () =>
     const lookalike = { none: null, row: { 0: 1 }, file: { type: "Buffer" } };
     await K.typed(client).put("k", lookalike);
     assertEquals((await K.typed(client).get("k")).value, lookalike);
+
+    class Vector extends Float32Array {
+      toJSON = () => [...this];
+    }
+    await K.typed(client).put("k", { at: Vector.of(1, 2) });
+    assertEquals((await K.typed(client).get("k")).value, { at: [1, 2] });
   }));
 
 Deno.test("a builder can be extended once, whether or not its extension has committed", () =>

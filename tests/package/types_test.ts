@@ -13,7 +13,7 @@ Deno.test("each entry point compiles without the DOM's types", async () => {
 });
 
 const PROGRAM = `
-import { compare, type KeyValue, KvorumClient, op, typed } from "@kvorum/kvorum";
+import { compare, type Jsonified, type KeyValue, KvorumClient, op, typed } from "@kvorum/kvorum";
 declare const client: KvorumClient;
 declare const kv: KeyValue;
 interface Card { title: string }
@@ -24,6 +24,10 @@ type Rule = boolean | ["not", Rule] | ["all", ...Rule[]];
 export const rule: Rule | undefined = (await typed<Rule>(client).get("k"))?.value;
 export const pair: [card?: Card, at?: string] = kv.json<[card?: Card, at?: Date]>();
 export const times: string[] = kv.json<readonly Date[]>();
+export const filled: string[] & { 0: string } = kv.json<string[] & { 0: string }>();
+export const ids = <T extends { id: string }>() => kv.json<T[]>().map((item) => item.id);
+export const data = <T,>(): Jsonified<T> => kv.json<{ data: T }>().data;
+export const rows = <T,>(): Record<string, Jsonified<T>> => kv.json<Record<string, T>>();
 // @ts-expect-error JSON has no dates.
 export const date: Date = kv.json<{ at: Date }>().at;
 
