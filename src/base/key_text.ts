@@ -1,6 +1,5 @@
 /** Keys as text that names exactly one byte string, so that binary keys stay distinct. */
 import { concatBytes, latin1 } from "./bytes.ts";
-import { toHex } from "./hex.ts";
 import { decodeUtf8, encodeUtf8 } from "./utf8.ts";
 
 /** One well-formed UTF-8 sequence, or any single byte. Ref: RFC 3629 §4. */
@@ -21,7 +20,9 @@ export function keyToText(key: Uint8Array): string {
     if (sequence === " " && at > 0 && at < key.length - 1) return sequence;
     const bytes = key.subarray(at, at + sequence.length);
     const character = decodeUtf8(bytes);
-    return HIDDEN.test(character) ? toHex(bytes).replace(/../g, "\\x$&") : character;
+    if (!HIDDEN.test(character)) return character;
+    // Why not `toHex`: its library needs an import map, and the client must load without one.
+    return Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
   });
 }
 
