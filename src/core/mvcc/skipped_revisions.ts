@@ -20,11 +20,6 @@ const EPOCH_MS = 1_767_225_600_000;
 /** Revisions are safe integers, and enough of them must be left for later writes. */
 export const BUMP_REVISION_MAX: number = 2 ** 52;
 
-/** The least revision at which a restore at this time continues by default. */
-export function revisionOfTime(wallMs: number): number {
-  return Math.min(Math.floor((wallMs - EPOCH_MS) * 1_000), BUMP_REVISION_MAX);
-}
-
 /**
  * How many revisions a restore skips by default, so that no fencing token is issued twice.
  *
@@ -33,7 +28,7 @@ export function revisionOfTime(wallMs: number): number {
  * first.
  */
 export function countToSkip(revision: number, wallMs: number): number {
-  const microseconds = revisionOfTime(wallMs);
+  const microseconds = Math.min(Math.floor((wallMs - EPOCH_MS) * 1_000), BUMP_REVISION_MAX);
   if (microseconds <= revision) return CLOCKLESS_SKIP;
   // Safety: a larger minimum would put the store ahead of the clock, and so of the next restore.
   return Math.max(SKIPPED_RUN_MIN, microseconds - revision);

@@ -1,15 +1,15 @@
 import { CommandError } from "../../base/command_error.ts";
 import { formatId } from "../../base/ids.ts";
-import { revisionOfTime } from "../../core/mvcc/skipped_revisions.ts";
 import { type BackupFile, CLOCK_SKEW_MS_MAX, isFuture } from "./backup_file.ts";
 import { lineagesOf } from "./lineages.ts";
 
 /**
  * The backup that a user who names only a destination must mean: the newest one.
  *
- * Safety: this never guesses. Of several clusters, it takes only one that continues the others, as
- * a restored one does. A cluster that restarts empty keeps its ID, so its newest backup may lack
- * the data. After a wrong clock, the file with the latest date may be the oldest.
+ * Safety: this never guesses. No name says from which backup its cluster was restored, so a later
+ * cluster may be a drill's or another deployment's. A cluster that restarts empty keeps its ID, so
+ * its newest backup may lack the data. After a wrong clock, the file with the latest date may be
+ * the oldest.
  *
  * @param listed Oldest first.
  * @param locationOf How the user names a file.
@@ -21,8 +21,7 @@ export function chooseBackup(
   wallMs: number,
   locationOf: (name: string) => string,
 ): BackupFile | null {
-  const current = successorAmong(listed) ?? listed;
-  const lineages = lineagesOf(current).map(withoutSimultaneous);
+  const lineages = lineagesOf(listed).map(withoutSimultaneous);
   const candidates = lineages.flatMap((files) => {
     const highest = files.reduce((best, file) => file.revision >= best.revision ? file : best);
     const lastBeforeRestarts = files.filter((_, at) => files[at + 1]?.followsRestart ?? true);
@@ -32,7 +31,7 @@ export function chooseBackup(
   });
   const hasFuture = listed.some(({ timeMs }) => isFuture(timeMs, wallMs));
   if (candidates.length <= 1 && !hasFuture) return candidates[0] ?? null;
-  const clusterCount = new Set(current.map(({ clusterId }) => clusterId)).size;
+  const clusterCount = new Set(listed.map(({ clusterId }) => clusterId)).size;
   const cause = clusterCount > 1
     ? `the destination has backups of ${clusterCount} clusters`
     : lineages.length > 1
@@ -44,23 +43,6 @@ export function chooseBackup(
     : "a backup has a lower revision than an earlier one, as after a cluster has restarted empty";
   const lines = candidates.map((file) => `  ${locationOf(file.name)} (${describeBackup(file)})`);
   throw new CommandError(`Cannot choose a backup: ${cause}. Name one of:\n${lines.join("\n")}`);
-}
-
-/**
- * The backups of the cluster whose backups all follow the others', in both time and revision. A
- * restore skips to the revision of its time. A store that has started empty, or an unrelated one,
- * stays far below that, however much it writes.
- */
-function successorAmong(listed: readonly BackupFile[]): readonly BackupFile[] | null {
-  const { own = [], others = [] } = Object.groupBy(
-    listed,
-    ({ clusterId }) => clusterId === listed.at(-1)!.clusterId ? "own" : "others",
-  );
-  const lowest = own.reduce((least, { revision }) => Math.min(least, revision), Infinity);
-  const isFollowed = ({ timeMs, revision }: BackupFile) =>
-    timeMs < own[0].timeMs && revision < lowest &&
-    revisionOfTime(timeMs - CLOCK_SKEW_MS_MAX) <= lowest;
-  return others.every(isFollowed) ? own : null;
 }
 
 /**

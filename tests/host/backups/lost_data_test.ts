@@ -36,6 +36,14 @@ function memberDisk() {
   };
 }
 
+/** What the manual advises after a recovery. */
+async function deleteEarlierClusters(dir) {
+  const listed = await directoryBackups(dir).list();
+  for (const { name, cluster } of listed) {
+    if (cluster !== listed.at(-1).cluster) fs.rmSync(`${dir}/${name}`);
+  }
+}
+
 const DISKS = {
   "a SQLite store": () => sqliteDisk(),
   "a paged store": () => sqliteDisk({ paged: true }),
@@ -72,8 +80,10 @@ for (const [host, newDisk] of Object.entries(DISKS)) {
   });
 
   Deno.test(`${host} that restores at each start survives three losses of its disk`, async () => {
-    const backup = directoryBackups(`${tempDirectory()}/missing`);
+    const dir = `${tempDirectory()}/missing`;
+    const backup = directoryBackups(dir);
     for (let run = 0; run < 4; run++) {
+      await deleteEarlierClusters(dir);
       const disk = newDisk();
       const failure = await disk.restore(backup.read()).catch(({ code }) => code);
       assertEquals(failure, run === 0 ? "NOT_FOUND" : undefined);
@@ -81,6 +91,19 @@ for (const [host, newDisk] of Object.entries(DISKS)) {
       assertEquals((await opened.client.range({ prefix: "runs/" })).count, run);
       await opened.client.put(`runs/${run}`, "done");
     }
+  });
+
+  Deno.test(`${host} is not restored from a drill that shares its destination`, async () => {
+    const backup = directoryBackups(tempDirectory());
+    for (const owner of ["production", "drill"]) {
+      const disk = newDisk();
+      if (owner === "drill") await disk.restore(backup.read());
+      await using opened = await disk.open(backup);
+      await opened.client.put("owner", owner);
+    }
+    const disk = newDisk();
+    await assertRejects(() => disk.restore(backup.read()), Error, "backups of 2 clusters");
+    await assertRejects(() => disk.open(backup), Error, "Restore a backup");
   });
 
   for (const step of ["close", "backUpIfDue"]) {
@@ -102,8 +125,10 @@ for (const [host, newDisk] of Object.entries(DISKS)) {
 }
 
 Deno.test("three instances that start together on an empty database restore it once", async () => {
-  const backup = directoryBackups(tempDirectory());
+  const dir = tempDirectory();
+  const backup = directoryBackups(dir);
   for (let loss = 0; loss < 3; loss++) {
+    await deleteEarlierClusters(dir);
     const disk = sqliteDisk();
     const start = () =>
       Promise.allSettled([disk.restore(backup.read())]).then(() => disk.open(backup));

@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { countToSkip } from "../../../src/core/mvcc/skipped_revisions.ts";
 import { type BackupFile, backupsAmong } from "../../../src/host/backups/backup_file.ts";
@@ -126,25 +126,12 @@ Deno.test("chooseBackup() takes the newest backup only if no other can be meant"
   assertEquals(choose(full, backupAt(3, 8), overtaking), overtaking);
 });
 
-Deno.test("chooseBackup() takes a cluster only if all its backups follow the others'", () => {
-  const [old, restored, again] = [backupAt(2, 9), backupAt(5, 99, 8n), backupAt(7, 999, 9n)];
-  assertEquals(choose(backupAt(1, 5), old, restored), restored);
-  assertEquals(choose(old, backupAt(4, 98, 8n), restored, again), again);
-  // A store that started empty has passed the old revision.
-  assertEquals(listedBy(old, backupAt(4, 1, 8n), restored), [old.name, restored.name]);
-  // The old store still ran after the restore.
-  assertEquals(listedBy(backupAt(1, 98, 8n), old, restored), [restored.name, old.name]);
-  const twin = backupAt(5, 9, 8n);
-  assertEquals(listedBy(old, twin), [old.name, twin.name]);
-});
-
-Deno.test("chooseBackup() takes no unrelated store for a restored one, whatever its revision", () => {
+Deno.test("chooseBackup() asks if a later cluster was restored, perhaps from another backup", () => {
   const hour = Date.UTC(2027, 0, 1) / HOUR_MS;
-  const chooseAfter = (revision: number) =>
-    chooseBackup([backupAt(hour, 9), backupAt(hour + 2, revision, 8n)], Infinity, String);
-  const restored = 9 + countToSkip(9, (hour + 1) * HOUR_MS);
-  assertEquals(chooseAfter(restored)?.revision, restored);
-  assertThrows(() => chooseAfter(5_000_000_000), Error, "backups of 2 clusters");
+  const old = backupAt(hour, 9);
+  const restored = backupAt(hour + 2, 9 + countToSkip(9, (hour + 1) * HOUR_MS), 8n);
+  const { message } = assertThrows(() => chooseBackup([old, restored], Infinity, String));
+  for (const part of ["2 clusters", old.name, restored.name]) assertStringIncludes(message, part);
 });
 
 Deno.test("chooseBackup() takes the highest revision of backups that began together", () => {
