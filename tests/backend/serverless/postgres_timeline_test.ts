@@ -1,5 +1,7 @@
 /** The wait of new holders after PostgreSQL has promoted a standby. */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertExists, assertRejects } from "@std/assert";
+import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
+import type { Append, SharedDatabase } from "../../../src/backend/serverless/database.ts";
 import { Lock, Session, type Store, tryLock } from "../../../src/entries/serverless.ts";
 import { MovingAddress } from "./moving_address.ts";
 import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts";
@@ -65,4 +67,58 @@ Deno.test("postgresDatabase() works where the timeline cannot be read", { ignore
   await using store = await open(server.url.replace("kvorum@", "app@"));
   assertEquals(await isFree(store), true);
   assertEquals(store.events, []);
+});
+
+Deno.test("postgresDatabase() when a running role loses a privilege", { ignore }, async (t) => {
+  await using server = await PostgresServer.create("fsync=off");
+  await server.sql("CREATE ROLE app LOGIN; GRANT CREATE ON SCHEMA public TO app");
+  const url = server.url.replace("kvorum@", "app@");
+
+  /** Opens a new store, and returns an append that requires the timeline of its first read. */
+  async function prepare(database: SharedDatabase): Promise<Append> {
+    await database.readSnapshot();
+    const { tip, timeline } = await database.read(1);
+    assertExists(timeline);
+    const bytes = new Uint8Array([1]);
+    return { after: tip!, entryId: "a", bytes, takenMail: [], timeline: timeline.current };
+  }
+
+  await t.step("keeps the timeline if a write is refused for another reason", async () => {
+    const database = postgresDatabase(url, { name: "guarded" });
+    await using _closing = { [Symbol.asyncDispose]: () => database.close() };
+    const append = await prepare(database);
+    // Only a statement that inserts a row meets this refusal.
+    await server.sql(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN RAISE insufficient_privilege; END';
+      CREATE TRIGGER refuse BEFORE INSERT ON kvorum_log FOR EACH ROW EXECUTE FUNCTION refuse()`);
+    await assertRejects(() => database.append(append), Error, "lacks a privilege");
+    await server.sql("DROP TRIGGER refuse ON kvorum_log");
+    assertEquals((await database.read(1)).timeline?.current, append.timeline);
+  });
+
+  for (const method of ["append", "appendOrdered", "recordTimeline"] as const) {
+    await t.step(`${method}() does not fail if the timeline is refused`, async () => {
+      await server.sql("GRANT EXECUTE ON FUNCTION pg_current_wal_lsn TO PUBLIC");
+      const database = postgresDatabase(url, { name: method.toLowerCase() });
+      await using _closing = { [Symbol.asyncDispose]: () => database.close() };
+      const append = await prepare(database);
+      await server.sql("REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC");
+      if (method === "recordTimeline") await database.recordTimeline!(append.timeline!);
+      // The timeline that it requires cannot be confirmed, so the writer must read again.
+      else assertEquals(await database[method]!(append), null);
+      assertEquals((await database.read(1)).timeline, undefined);
+      if (method === "recordTimeline") return;
+      assertExists(await database[method]!({ ...append, timeline: undefined }));
+      assertEquals((await database.read(1)).entries.length, 1);
+    });
+  }
+
+  await t.step("fails no put if the timeline is refused", async () => {
+    await server.sql("GRANT EXECUTE ON FUNCTION pg_current_wal_lsn TO PUBLIC");
+    await using store = await open(url);
+    await store.client.put("key", "before", LONG);
+    await server.sql("REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC");
+    await store.client.put("key", "after", LONG);
+    assertEquals((await store.client.get("key", LONG))?.version, 2);
+  });
 });
