@@ -5,6 +5,7 @@ import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { BackupMonitor } from "../../../host/backups/backup_monitor.ts";
 import type { BackupHost, BackupPlan, HostBackups } from "../../../host/backups/plan.ts";
 import type { ServeOptions } from "../../flags/serve_flags.ts";
+import { holdsData } from "../data/data_directory.ts";
 import type { Logger } from "../monitoring/log.ts";
 import type { LocalData } from "./spool.ts";
 
@@ -36,20 +37,39 @@ export function serverBackups(
 }
 
 /**
- * Returns the reason why a member must not form a new cluster beside its backups, if there is one.
- * A member in memory is exempt, because it starts empty every time.
+ * Refuses the first start of a lone member beside its backups. Call it before anything is written
+ * to the data directory, because a restore needs that empty.
+ *
+ * @throws {CommandError} if the destination has backups, or cannot be listed
  */
-export async function objectToNewMember(
-  { backup, storage, dataDir }: Pick<ServeOptions, "backup" | "storage" | "dataDir">,
-): Promise<Error | null> {
-  if (backup === null || storage === "memory") return null;
-  const objection = await backup.objectToNewStore().catch((error) => {
-    throw new CommandError(reasonOf(error), { cause: error });
-  });
+export async function rejectEmptyStart(options: ServeOptions): Promise<void> {
+  const { backup, storage, initialMembers, peers, discovery, joinsExisting, secure } = options;
+  const mayJoin = peers !== null || discovery !== null || joinsExisting || secure?.invitation;
+  if (backup === null || storage === "memory" || initialMembers.length !== 1 || mayJoin) return;
+  // --force-new-cluster has its own error for a directory without data.
+  if (options.forcesNewCluster || await holdsData(options.dataDir)) return;
+  const objection = await objectionOf(options);
+  if (objection !== null) throw new CommandError(objection.message);
+}
+
+/**
+ * Returns the reason why a member must not form a new cluster beside its backups, if there is one.
+ * Unlike {@linkcode rejectEmptyStart}, it is for a member that has already created its storage.
+ */
+export async function objectToNewMember(options: ServeOptions): Promise<Error | null> {
+  const objection = await objectionOf(options);
   return objection &&
     new CommandError(
-      `${objection.message}. Empty ${dataDir}, which holds no keys, before a restore`,
+      `${objection.message}. Empty ${options.dataDir}, which holds no keys, before a restore`,
     );
+}
+
+/** A member in memory is exempt, because it starts empty every time. */
+async function objectionOf({ backup, storage }: ServeOptions): Promise<Error | null> {
+  if (backup === null || storage === "memory") return null;
+  return await backup.objectToNewStore().catch((error) => {
+    throw new CommandError(reasonOf(error), { cause: error });
+  });
 }
 
 /** A static import would slow down the start of every member without backups. */

@@ -3,6 +3,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import fs from "node:fs";
 import { CommandError } from "../../../../src/base/command_error.ts";
 import { connect } from "../../../../src/client/mod.ts";
+import { planOf } from "../../../../src/host/backups/plan.ts";
 import { ctl } from "../../../../src/server/cli/ctl.ts";
 import { directoryBackups } from "../../../../src/server/serve/backups/mod.ts";
 import { serve } from "../../../../src/server/serve/serve.ts";
@@ -49,8 +50,6 @@ for (const [host, flagsOf] of Object.entries(HOSTS)) {
           CommandError,
           "Restore a backup",
         );
-        fs.rmSync(dir, { recursive: true });
-        fs.mkdirSync(dir);
       }
       const code = await ctl(["snapshot", "restore", backups, ...flagsOf(dir)], new FakeTerminal());
       assertEquals(code, run === 1 ? 1 : 0);
@@ -58,6 +57,23 @@ for (const [host, flagsOf] of Object.entries(HOSTS)) {
     }
   });
 }
+
+Deno.test("serve() of a lone member leaves nothing behind if it cannot list its backups", async () => {
+  const dir = tempDirectory();
+  const backup = directoryBackups(tempDirectory());
+  planOf(backup)!.objectToNewStore = () => Promise.reject(new Error("the listing failed"));
+  const [clientPort, peerPort] = freePorts(2);
+  const args = ["--data-dir", dir, "--log-outputs", `${tempDirectory()}/log`];
+  // The certificate of --auto-tls would be in the data directory too.
+  args.push("--auto-tls", "--listen-client-urls", `https://127.0.0.1:${clientPort}`);
+  args.push("--listen-peer-urls", `http://127.0.0.1:${peerPort}`);
+  await assertRejects(
+    () => serve(args, () => undefined, new AbortController().signal, { backup }),
+    CommandError,
+    "the listing failed",
+  );
+  assertEquals(fs.readdirSync(dir), []);
+});
 
 Deno.test("serve() in memory starts empty beside its backups", async () => {
   const backups = tempDirectory();
