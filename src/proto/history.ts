@@ -1,5 +1,11 @@
 import { bool, message, MessageSchema, repeated, uint64, uint64Id } from "./schema.ts";
 
+/**
+ * The member that stands for a serverless store's database. Its instance changes at each failover.
+ * No real member has this ID, so an instance that reports no timeline contradicts none that does.
+ */
+export const DATABASE_MEMBER = 0n;
+
 /** A member, and a checksum of the random ID that its storage got when it was created. */
 export interface MemberInstance {
   memberId: bigint;

@@ -9,7 +9,7 @@ import { type Backend, NO_LEASES } from "../../backend/backend.ts";
 import type { FeedCall, FeedSource } from "./feed_call.ts";
 import { Feeds } from "./feeds.ts";
 import { responseHeader } from "./header.ts";
-import { historyOf } from "./history.ts";
+import { watchedHistoryOf } from "./history.ts";
 
 /** Kvorum's Feed service, which read replicas follow. */
 export class FeedService {
@@ -68,10 +68,10 @@ function sourceOf(backend: Backend, auditor?: Auditor): FeedSource {
   return {
     store,
     get instances() {
-      return historyOf(backend).members.map(({ instance }) => instance);
+      return watchedHistoryOf(backend).members.map(({ instance }) => instance);
     },
     get history() {
-      return historyOf(backend);
+      return watchedHistoryOf(backend);
     },
     slices: backend.slices,
     get rightsVersion() {

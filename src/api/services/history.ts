@@ -1,11 +1,20 @@
 import { crc32 } from "../../base/crc32.ts";
-import type { History } from "../../proto/history.ts";
+import { DATABASE_MEMBER, type History } from "../../proto/history.ts";
 import type { Backend } from "../../backend/backend.ts";
 
 /**
- * Identifies the cluster's history, so that watches and read replicas can detect a recreated
- * cluster.
+ * The history as watches and read replicas see it. A database's failover begins a new one, because
+ * the new primary may issue lost revisions again. Backups keep their lineage across a failover.
  */
+export function watchedHistoryOf(backend: Backend): History {
+  const history = historyOf(backend);
+  const { timeline, instanceId } = backend;
+  if (!timeline) return history;
+  const instance = crc32(new TextEncoder().encode(timeline), crc32(instanceId));
+  return { ...history, members: [{ memberId: DATABASE_MEMBER, instance }] };
+}
+
+/** Identifies the cluster's history by its storages, which are all new in a recreated cluster. */
 export function historyOf({ memberId, instanceId, machine }: Backend): History {
   // A member publishes its storage ID through the log, shortly after it starts serving.
   const others = machine.members.list().filter(({ id }) => id !== memberId);

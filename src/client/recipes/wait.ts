@@ -5,6 +5,7 @@ import { CompactedError, failedWith, KvorumError } from "../errors.ts";
 import type { KeyRange } from "../kv/key_range.ts";
 import type { KeyValue } from "../kv/key_value.ts";
 import type { WatchOptions } from "../watch/watch.ts";
+import { HistoryChangedError } from "../watch/watch_history.ts";
 import { linkSignals } from "../calls/signals.ts";
 import { SESSION_RETRY_MS } from "../limits.ts";
 import { pause, retrying } from "../../platform/wait.ts";
@@ -119,8 +120,7 @@ export async function outlastOverload<T>(
 
 /**
  * Waits for a change.
- * @returns the first changed key, or null if the start revision was compacted and the caller must
- * read again
+ * @returns the first changed key, or null if events may be missing and the caller must read again
  */
 export async function nextChange(
   client: KvorumClient,
@@ -130,9 +130,17 @@ export async function nextChange(
   try {
     for await (const { events } of client.watch(range, options)) return events[0].kv;
   } catch (error) {
-    if (!(error instanceof CompactedError)) throw error;
+    if (!mayHaveMissedEvents(error)) throw error;
   }
   return null;
+}
+
+/**
+ * Whether a watch has ended with an error after which a read tells the state. A database's
+ * switchover changes the history although it loses nothing, so that must end no wait.
+ */
+export function mayHaveMissedEvents(error: unknown): boolean {
+  return error instanceof CompactedError || error instanceof HistoryChangedError;
 }
 
 /** Waits for the first of several waits, and cancels the others. */

@@ -1,5 +1,5 @@
 import { create } from "../../proto/codec.ts";
-import type { MemberInstance } from "../../proto/history.ts";
+import { DATABASE_MEMBER, type MemberInstance } from "../../proto/history.ts";
 import { KV, RangeRequest } from "../../proto/kv.ts";
 import type { WatchResponse } from "../../proto/watch.ts";
 import { CompactedError, KvorumError } from "../errors.ts";
@@ -9,8 +9,9 @@ import { brand } from "../realms.ts";
 
 /**
  * Ends a watch whose cluster was restored from a backup or recreated, so that the revisions seen so
- * far no longer apply. Read the keys again and start a new watch; `watchState` and live views do so
- * automatically. The code is `ABORTED`.
+ * far no longer apply. It also ends a watch that reconnects after a PostgreSQL failover. Read the
+ * keys again and start a new watch; `watchState` and live views do so automatically. The code is
+ * `ABORTED`.
  *
  * @example Reload after the store was restored or recreated
  * ```ts
@@ -83,7 +84,7 @@ export class WatchHistory {
    * Checks the first response of a stream.
    * @param key A key that the client may read.
    * @throws {HistoryChangedError}
-   * @throws {KvorumError} a retryable one if the server is behind and the cluster does not respond
+   * @throws {KvorumError} a retryable one if the server is behind, and the stream must be reopened
    */
   async resume(
     { header, history }: WatchResponse,
@@ -106,6 +107,10 @@ export class WatchHistory {
         if (code === "DEADLINE_EXCEEDED") throw new KvorumError(code, message, { retryable: true });
         if (code !== "OUT_OF_RANGE") throw error;
         if (!(error instanceof CompactedError)) throw new HistoryChangedError();
+      }
+      // Safety: the server may have caught up across a failover, which only a new stream reports.
+      if (members[0]?.memberId === DATABASE_MEMBER) {
+        throw new KvorumError("UNAVAILABLE", "the server was behind", { retryable: true });
       }
     }
     this.#members = members;

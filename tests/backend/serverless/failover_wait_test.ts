@@ -1,54 +1,13 @@
 /** After a failover that may have lost locks, new holders wait for the old ones. Virtual time. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type * as db from "../../../src/backend/serverless/database.ts";
 import * as kvorum from "../../../src/entries/client.ts";
 import { Queue, work } from "../../../src/extras/jobs/mod.ts";
 import { Deployment, NEAR } from "./deployment.ts";
-import { OrderingDatabase } from "./ordering_database.ts";
+import { TimelineDatabase } from "./timeline_database.ts";
 
 const { Lock, Session, tryLock } = kvorum;
 const ttlSeconds = 10;
 const TTL_MS = 10_000;
-
-/** A database that reports its timeline, as PostgreSQL does. */
-class TimelineDatabase extends OrderingDatabase {
-  current = 1;
-  recorded: string | null = null;
-  isReadable = true;
-
-  /** Returns a function that promotes a standby which lacks all later writes. */
-  override detachStandby(): () => void {
-    const undo = super.detachStandby();
-    const { recorded } = this;
-    return () => {
-      undo();
-      this.recorded = recorded;
-      this.current++;
-    };
-  }
-
-  override async read(from: number): Promise<db.LogTail> {
-    const timeline = { current: `${this.current}`, recorded: this.recorded };
-    return { ...await super.read(from), ...this.isReadable && { timeline } };
-  }
-
-  override async append(append: db.Append): Promise<db.Appended | null> {
-    return this.#isOutdated(append) ? null : await super.append(append);
-  }
-
-  override async appendOrdered(append: db.Append): Promise<db.LogTail | null> {
-    return this.#isOutdated(append) ? null : await super.appendOrdered(append);
-  }
-
-  #isOutdated({ timeline }: db.Append): boolean {
-    return timeline !== undefined && (!this.isReadable || timeline !== `${this.current}`);
-  }
-
-  recordTimeline(timeline: string): Promise<void> {
-    if (timeline === `${this.current}`) this.recorded = timeline;
-    return Promise.resolve();
-  }
-}
 
 class FailingOver extends Deployment {
   override readonly database = new TimelineDatabase(() => this.clock.wallMs());

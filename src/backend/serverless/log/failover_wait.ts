@@ -32,7 +32,6 @@ interface FailoverContext extends LogContext {
 /** Follows the database's timeline. */
 export class FailoverWait {
   readonly #context: FailoverContext;
-  /** The timeline of the last read. */
   #timeline: string | null = null;
   /** The last timeline that this instance has recorded. */
   #recorded: string | null = null;
@@ -44,6 +43,11 @@ export class FailoverWait {
 
   constructor(context: FailoverContext) {
     this.#context = context;
+  }
+
+  /** The timeline of the last read. It changes before an entry of a new timeline is applied. */
+  get timeline(): string | null {
+    return this.#timeline;
   }
 
   /** Whether the database reports its failovers. */

@@ -164,12 +164,13 @@ export function observeLeader(
 ): AsyncGenerator<KeyValue | null> {
   options = checkCallOptions(options, {});
   return abortOnReturn(options, async function* (signal) {
-    let last: number | null = null;
+    let last: string | null = null;
     for (;;) {
       const { leader, revision } = await leaderNow(client, name, { ...options, signal });
-      const modRevision = leader?.modRevision ?? 0;
-      if (modRevision !== last) yield leader;
-      last = modRevision;
+      // After a database's failover, another leader may have the same revision.
+      const seen = `${leader?.modRevision} ${leader?.name}`;
+      if (seen !== last) yield leader;
+      last = seen;
       // The leader changes only when its own key does, so while there is a leader only its key is
       // watched.
       const watched = leader?.key ?? { prefix: `${name}/` };

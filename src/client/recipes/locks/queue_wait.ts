@@ -15,9 +15,14 @@ import { assert } from "../../../base/assert.ts";
 import { compareBytes, concatBytes, equalBytes } from "../../../base/bytes.ts";
 import type { KvorumClient } from "../../client.ts";
 import { toBytes } from "../../data.ts";
-import { CompactedError } from "../../errors.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
-import { busyIfTimedOut, firstOf, nextChange, outlastOverload } from "../wait.ts";
+import {
+  busyIfTimedOut,
+  firstOf,
+  mayHaveMissedEvents,
+  nextChange,
+  outlastOverload,
+} from "../wait.ts";
 import type { untilAnyLeaves } from "./deletion_watches.ts";
 import { isStalled, OverdueQueueError } from "./overdue_queue.ts";
 import { type QueueRange, type QueueRead, readQueue } from "./queue_reads.ts";
@@ -221,7 +226,7 @@ async function followQueue(
       if (isWhole && unrelatedCount > UNRELATED_EVENTS_MAX) return "has data";
     }
   } catch (error) {
-    if (!(error instanceof CompactedError)) throw error;
+    if (!mayHaveMissedEvents(error)) throw error;
   }
   return "moved";
 }

@@ -27,7 +27,7 @@ export class HeldKey implements AsyncDisposable {
     try {
       for (let startRevision = token + 1;;) {
         if (await nextChange(client, key, { without: "puts", startRevision, signal })) break;
-        // The revision was compacted, so only a read can tell.
+        // Events may be missing, so only a read can tell.
         const { kvs: [kv], revision } = await client.range(key, { signal, deadlineMs: Infinity });
         if (kv?.createRevision !== token) break;
         startRevision = revision + 1;
