@@ -69,7 +69,7 @@ test("the wait starts again after a second one", async (it) => {
   }
 });
 
-const ACQUISITIONS = {
+const ACQUISITIONS: Record<string, (session: kvorum.Session) => Promise<unknown>> = {
   "Lock.acquire()": (session) => Lock.acquire(session, "job"),
   "ReadLock.acquire()": (session) => kvorum.ReadLock.acquire(session, "job"),
   "Leadership.campaign()": (session) => kvorum.Leadership.campaign(session, "job", ""),
