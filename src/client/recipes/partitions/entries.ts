@@ -80,6 +80,11 @@ export class Entries {
     await this.#session.client.delete(this.#keyIn(WORKERS), { signal });
   }
 
+  /** Makes a small read, whose response follows those of the client's earlier requests. */
+  async roundTrip(signal: AbortSignal): Promise<void> {
+    await this.#session.client.range({ prefix: this.#keyIn(WORKERS) }, { signal });
+  }
+
   /**
    * Takes a partition's lock if it has no entry, so that a worker never waits in its queue.
    * @returns null otherwise

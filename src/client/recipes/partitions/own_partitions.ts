@@ -35,6 +35,9 @@ export interface OwnPartitionsOptions extends Omit<HoldOptions, "deadlineMs"> {
  * session. When the caller's signal aborts or the client closes, the worker hands over its
  * partitions, and the call resolves once all its functions have ended.
  *
+ * Functions start and stop 16 at a time, so that their checkpoints do not delay the lease's
+ * renewal. A lost session, or closing the client, aborts all at once.
+ *
  * @throws {KvorumError} `FAILED_PRECONDITION` if another worker has a different `count`, or if the
  * client's in-process store has stopped
  * @throws {KvorumError} `PERMISSION_DENIED` without `readwrite` permission on `NAME/.partitions/`

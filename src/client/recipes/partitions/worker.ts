@@ -30,9 +30,14 @@ import { aborted } from "../wait.ts";
 import { assignmentOf } from "./assignment.ts";
 import { Entries, type Group } from "./entries.ts";
 import { rootOf, Roster } from "./roster.ts";
+import { Waves } from "./waves.ts";
 
 /** The pause before a worker claims the same partition again. It grows with each failure. */
 const RERUN = { minMs: 250, maxMs: 10_000 };
+/** How long a wave of started functions has to send its first requests. */
+const START_WAVE_MS = 1;
+/** How long a wave of stopped functions has to end, before the worker checks the link instead. */
+const STOP_WAVE_MS = 1_000;
 
 /** The argument of the function that runs for one partition. */
 export interface Owned extends Fenced {
@@ -56,20 +61,28 @@ interface Term {
   readonly session: Session;
   readonly entries: Entries;
   readonly roster: Roster;
-  /** Aborts when all functions must end. */
+  /** Aborts when all functions must end. They are stopped in waves. */
   readonly draining: AbortSignal;
+  /** Aborts when all functions must end at once: the session is lost, or the client closes. */
+  readonly halted: AbortSignal;
   /** Aborts when the session ends, which releases its remaining entries. */
   readonly over: AbortSignal;
   /** The runs of the function that have not ended. */
   readonly runs: Set<Promise<void>>;
+  readonly starts: Waves;
+  readonly stops: Waves;
 }
 
 /** The work on one partition. */
 interface Task {
-  /** Aborts once the task no longer counts toward the worker's share. */
+  /** Aborts when the task must end. It then no longer counts toward the worker's share. */
   readonly stop: LinkedSignal;
   /** Set once its claim has succeeded. */
   token: number | null;
+  /** Set once its function has started. */
+  run: Promise<void> | null;
+  /** Whether its hand-over has begun. It may still run, but does not count toward the share. */
+  isMoving: boolean;
 }
 
 /** Owns a share of a group's partitions. */
@@ -122,15 +135,27 @@ export class PartitionWorker {
     await entries.join(signal);
     this.#hasJoined = true;
     const draining = linkSignals(signal);
+    const { clock, shutdown } = this.#client;
+    const halted = linkSignals(session.retain(), shutdown.signal);
     const over = linkSignals(session.lost);
+    const persist = (call: () => Promise<void>): Promise<unknown> =>
+      this.#persist(term, call)
+        .catch((error) => isAbortOf(error, over.signal) || this.#fail(error));
+    const roundTrip = () => persist(() => entries.roundTrip(over.signal));
     const term: Term = this.#term = {
       session,
       entries,
       roster: new Roster(this.#group.name),
       draining: draining.signal,
+      halted: halted.signal,
       over: over.signal,
       runs: new Set(),
+      starts: new Waves(clock, START_WAVE_MS, roundTrip),
+      stops: new Waves(clock, STOP_WAVE_MS, roundTrip),
     };
+    draining.signal.addEventListener("abort", () => {
+      for (const task of this.#tasks.values()) handOver(term, task, draining.signal.reason);
+    });
     try {
       await this.#follow(term);
     } catch (error) {
@@ -139,12 +164,11 @@ export class PartitionWorker {
     } finally {
       this.#term = null;
       // The others take each partition as soon as its function has ended.
-      const leaving = this.#persist(term, () => entries.leave(over.signal))
-        .catch((error) => isAbortOf(error, over.signal) || this.#fail(error));
+      const leaving = persist(() => entries.leave(over.signal));
       // Safety: ending the session would admit the next owners beside the running functions.
       await Promise.race([Promise.all(term.runs), aborted(over.signal)]);
       over.abort(NO_REASON);
-      for (const linked of [draining, over]) linked.release();
+      for (const linked of [draining, halted, over]) linked.release();
       await leaving;
     }
   }
@@ -192,7 +216,7 @@ export class PartitionWorker {
       if (stop.signal.aborted) continue;
       const isSeen = token !== null && roster.revision >= token;
       if (isSeen && roster.owners.get(partition)?.token !== token) stop.abort(entryDeletedError());
-      else active.push(task);
+      else if (!task.isMoving) active.push(task);
     }
     // A claim whose outcome was unknown has left an entry without a task.
     for (const partition of roster.partitionsOf(lease)) {
@@ -204,8 +228,8 @@ export class PartitionWorker {
     if (assignment === null) return;
     const { share, toClaim } = assignment;
     // The newest tasks give way, because they have the least state to move.
-    for (const { stop } of active.slice(share)) {
-      stop.abort(new DOMException("The partition moves to another worker", "AbortError"));
+    for (const task of active.slice(share)) {
+      handOver(term, task, new DOMException("The partition moves to another worker", "AbortError"));
     }
     const claimable = toClaim.filter((partition) => !this.#tasks.has(partition));
     for (const partition of claimable.slice(0, Math.max(0, share - active.length))) {
@@ -216,7 +240,7 @@ export class PartitionWorker {
   /** Starts a task. Its pause at the end also gives the view time to show its release. */
   #start(term: Term, partition: number, work: (task: Task) => Promise<void>): Task {
     const { clock, prng } = this.#client;
-    const task: Task = { stop: linkSignals(term.draining), token: null };
+    const task: Task = { stop: linkSignals(term.halted), token: null, run: null, isMoving: false };
     this.#tasks.set(partition, task);
     const ended = work(task).catch((error) => {
       if (isAbortOf(error, term.over)) return;
@@ -246,15 +270,16 @@ export class PartitionWorker {
     // The view usually reports a delete sooner, but a watch can stall while renewals succeed.
     const check = checkEntry(session, entry, { interrupts: false });
     check.lost.addEventListener("abort", () => task.stop.abort(check.lost.reason));
-    const isWanted = !check.lost.aborted && !task.stop.signal.aborted;
-    // Safety: the process may have been suspended while the response was on its way. The response
-    // may also have reported a failover, after which an earlier owner may still run.
-    if (isWanted && session.isLive && session.holdOffMs === 0) {
-      const run = this.#runOnce(partition, entry, task.stop);
+    await term.starts.run(task.stop.signal, async () => {
+      // Safety: the process may have been suspended since the claim. A response may also have
+      // reported a failover, after which an earlier owner may still run.
+      const mayRun = !check.lost.aborted && session.isLive && session.holdOffMs === 0;
+      if (!mayRun) return;
+      const run = task.run = this.#runOnce(partition, entry, task.stop);
       runs.add(run);
       await run;
       runs.delete(run);
-    }
+    });
     check.stop();
     await this.#release(term, entry);
   }
@@ -295,14 +320,26 @@ export class PartitionWorker {
     return this.#persist(term, () => term.entries.release(entry, term.over));
   }
 
-  /** Repeats an idempotent write through an outage, until the session ends. */
-  #persist({ over }: Term, write: () => Promise<void>): Promise<void> {
-    return retrying(write, async (error) => {
+  /** Repeats an idempotent call through an outage, until the session ends. */
+  #persist({ over }: Term, call: () => Promise<void>): Promise<void> {
+    return retrying(call, async (error) => {
       over.throwIfAborted();
       if (!isPassing(error, over)) throw error;
       await withSignals([over], (ended) => pause(this.#client.clock, SESSION_RETRY_MS, ended));
     });
   }
+}
+
+/** Stops a task. If its function runs, that waits for its turn to write a last checkpoint. */
+function handOver({ stops }: Term, task: Task, reason: unknown): void {
+  const { stop, run, isMoving } = task;
+  if (isMoving) return;
+  task.isMoving = true;
+  if (run === null) return stop.abort(reason);
+  stops.run(stop.signal, () => {
+    stop.abort(reason);
+    return run;
+  });
 }
 
 /** Whether a worker outlasts an error. If a full store ended it, every worker would end in turn. */

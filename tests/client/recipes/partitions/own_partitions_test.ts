@@ -29,6 +29,27 @@ function stallWatches({ transport }, isStalled: () => boolean): void {
   };
 }
 
+/** A worker whose calls share one link, which each checkpoint occupies as 80 kB do at 5 Mbit/s. */
+function onSlowLink(it, { reads }: { reads: boolean }) {
+  const saved: number[] = [];
+  let freeAtMs = 0;
+  const prepare = (client) =>
+    intercept(client, async (_method, request, send) => {
+      const isRead = request.key && new TextDecoder().decode(request.key).startsWith("saved/");
+      const nowMs = it.clock.nowMs();
+      freeAtMs = Math.max(freeAtMs, nowMs) + (isRead || puts(request, "saved/") ? 128 : 0);
+      await it.sleep(freeAtMs - nowMs + 150);
+      return await send();
+    });
+  const run = async ({ partition, signal, fence }, client) => {
+    if (reads) await client.get(`saved/${partition}`);
+    await aborted(signal);
+    const txn = client.txn().when(fence).do(op.put(`saved/${partition}`, "state"));
+    if ((await txn.commit()).succeeded) saved.push(partition);
+  };
+  return { saved, options: { count: 256, prepare, run } };
+}
+
 test("a join or a departure moves only the partitions that must move", async (it) => {
   const options = { count: 32 };
   const moves = async (change) => {
@@ -72,6 +93,57 @@ test("the next owner starts after the last checkpoint, with a greater token", as
   assert(second.token > first.token);
   assertEquals((await a.client.txn().when(first.fence).commit()).succeeded, false);
 });
+
+test("a join and a drain keep every last checkpoint on a slow link", async (it) => {
+  const { saved, options } = onSlowLink(it, { reads: false });
+  const a = await it.join("a", options);
+  await it.sleep(TTL_MS);
+  await it.join("b", { count: 256 });
+  await it.sleep(3 * TTL_MS);
+  assertEquals({ saved: saved.length, ...it.counts() }, { saved: 128, a: 128, b: 128 });
+  await a.drain();
+  await it.sleep(3 * TTL_MS);
+  assertEquals({ saved: saved.length, ...it.counts() }, { saved: 256, b: 256 });
+  assertEquals({ call: a.call.state, errors: it.errors }, { call: "resolved", errors: [] });
+});
+
+test("a worker keeps its session while it reads its checkpoints on a slow link", async (it) => {
+  await it.join("a", onSlowLink(it, { reads: true }).options);
+  await it.sleep(5 * TTL_MS);
+  assertEquals({ runs: it.runs.length, ...it.counts() }, { runs: 256, a: 256 });
+});
+
+test("a drain does not wait between functions that end at once", async (it) => {
+  const stop = new AbortController();
+  const a = await it.join("a", { count: 256, signal: stop.signal });
+  stop.abort();
+  await it.sleep(500);
+  assertEquals({ call: a.call.state, runs: it.runs.length }, { call: "resolved", runs: 256 });
+});
+
+test("functions that never end delay a drain by one second for each 16", async (it) => {
+  const a = await it.join("a", { count: 64, run: () => new Promise(() => {}) });
+  await a.drain();
+  await it.sleep(1_500);
+  assertEquals({ runs: it.runs.length, live: it.live.length }, { runs: 64, live: 0 });
+});
+
+for (const cause of ["a lost session", "closing the client"]) {
+  test(`${cause} aborts all functions at once, also during a drain`, async (it) => {
+    const a = await it.join("a", { count: 256, run: () => new Promise(() => {}) });
+    await a.drain();
+    assert(it.live.length > 128);
+    if (cause === "a lost session") {
+      await a.client.leases.revoke((await a.client.get(it.runs[0].key)).lease);
+      await it.sleep(TTL_MS / 3);
+    } else {
+      const closing = a.client.close();
+      assertEquals(it.live.length, 0);
+      await closing;
+    }
+    assertEquals(it.live.length, 0);
+  });
+}
 
 test("an instance whose clock is ahead takes partitions only from a dead worker", async (it) => {
   const a = await it.join("a");
@@ -277,9 +349,11 @@ test("a worker needs one lease, one watch, and few requests for many partitions"
     client.transport.open = (...args) => (sent.watches++, open(...args));
   };
   const { client } = await it.join("a", { count: 256, prepare });
-  assertEquals({ ...sent, ...it.counts() }, { requests: 6, watches: 1, a: 256 });
+  // One round trip separates each two of the 16 waves of starts.
+  const requests = 6 + 15;
+  assertEquals({ ...sent, ...it.counts() }, { requests, watches: 1, a: 256 });
   await it.sleep(TTL_MS);
-  assertEquals(sent.requests - 6, 3 * (1 + 2));
+  assertEquals(sent.requests - requests, 3 * (1 + 2));
   assertEquals((await client.leases.list()).length, 1);
 });
 
