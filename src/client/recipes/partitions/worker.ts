@@ -112,7 +112,11 @@ export class PartitionWorker {
     const { clock, prng } = this.#client;
     await withSignals([signal, this.#stop.signal], async (signal) => {
       const options = { signal, ...ttlSeconds !== undefined && { ttlSeconds } };
-      const serve = () => runInSessions(this.#client, options, (...args) => this.#serve(...args));
+      const serve = () =>
+        runInSessions(this.#client, options, (...args) => this.#serve(...args), {
+          functionsEnded: () => Promise.all(this.#taskEnds),
+          warnsAs: "ownPartitions",
+        });
       await retrying(serve, async (error, retries) => {
         if (!this.#hasJoined || !isStoreFull(error)) throw error;
         warnOfFullStore();
