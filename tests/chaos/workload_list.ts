@@ -1,5 +1,5 @@
 /** The workloads. One that is listed here runs on every host, under every fault. */
-import { CompactedError, type KvorumClient } from "@kvorum/kvorum";
+import { CompactedError, HistoryChangedError, type KvorumClient } from "@kvorum/kvorum";
 import { GUARANTEES } from "../../src/server/verify/guarantees.ts";
 import { Verification } from "../../src/server/verify/verification.ts";
 import { Bulk } from "./bulk.ts";
@@ -199,7 +199,8 @@ function prepareCallers({ env, truth, findings }: Setting): WorkloadRun {
           ended.push({ key: NAMES.job, value: events[0].kv.text(), revision });
         }
       } catch (error) {
-        if (!signal.aborted && !(error instanceof CompactedError)) throw error;
+        const mustRestart = error instanceof CompactedError || error instanceof HistoryChangedError;
+        if (!signal.aborted && !mustRestart) throw error;
       }
     }
   };

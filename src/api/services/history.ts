@@ -4,14 +4,19 @@ import type { Backend } from "../../backend/backend.ts";
 
 /**
  * The history as watches and read replicas see it. A database's failover begins a new one, because
- * the new primary may issue lost revisions again. Backups keep their lineage across a failover.
+ * the new primary may issue lost revisions again. Only an instance that has itself followed the log
+ * across the failover still matches its earlier report. Backups keep their lineage.
  */
 export function watchedHistoryOf(backend: Backend): History {
   const history = historyOf(backend);
   const { timeline, instanceId } = backend;
   if (!timeline) return history;
-  const instance = crc32(new TextEncoder().encode(timeline), crc32(instanceId));
-  return { ...history, members: [{ memberId: DATABASE_MEMBER, instance }] };
+  const instances = [
+    crc32(new TextEncoder().encode(timeline), crc32(instanceId)),
+    backend.replayId!,
+  ];
+  const members = instances.map((instance) => ({ memberId: DATABASE_MEMBER, instance }));
+  return { ...history, members };
 }
 
 /** Identifies the cluster's history by its storages, which are all new in a recreated cluster. */

@@ -9,9 +9,9 @@ import { brand } from "../realms.ts";
 
 /**
  * Ends a watch whose cluster was restored from a backup or recreated, so that the revisions seen so
- * far no longer apply. It also ends a watch that reconnects after a PostgreSQL failover. Read the
- * keys again and start a new watch; `watchState` and live views do so automatically. The code is
- * `ABORTED`.
+ * far no longer apply. It also ends a watch that moves to another instance after a PostgreSQL
+ * failover. Read the keys again and start a new watch; `watchState` and live views do so
+ * automatically. The code is `ABORTED`.
  *
  * @example Reload after the store was restored or recreated
  * ```ts

@@ -1,6 +1,7 @@
 /** The watch workload, whose record is also the model for all other checks. */
 import { CompactedError, HistoryChangedError } from "../../client/mod.ts";
 import { pause } from "../../platform/wait.ts";
+import { DATABASE_MEMBER } from "../../proto/history.ts";
 import { type Context, type Participant, tolerate } from "./context.ts";
 import type { Tally } from "./guarantees.ts";
 import { type Batch, describeChanges, describeKey, History, type Version } from "./history.ts";
@@ -26,6 +27,8 @@ export class Watcher {
   readonly participant: Participant;
   readonly #context: Context;
   readonly #options: WatcherOptions;
+  /** Whether the store reports its database's failovers as changes of its history. */
+  #seesFailovers = false;
 
   constructor(
     name: string,
@@ -65,6 +68,8 @@ export class Watcher {
         await this.#follow(this.histories.at(-1)!, signal);
         await pause(clock, this.#options.absenceMs ?? 0, signal);
       } catch (error) {
+        // A database's failover may have lost nothing, so the checks of the events decide.
+        if (error instanceof HistoryChangedError && this.#seesFailovers) continue;
         if (error instanceof HistoryChangedError) {
           const evidence = `${this.name} had seen revision ${this.revision}: ${error.message}`;
           return tally.violate("durability", "The store has lost its history", evidence);
@@ -81,7 +86,10 @@ export class Watcher {
     const { onBatch, absenceMs } = this.#options;
     const options = { startRevision: history.lastRevision + 1, previous: true, signal };
     const mayCloseMs = clock.nowMs() + (absenceMs ?? Infinity);
-    for await (const delivered of this.participant.client.watch({ all: true }, options)) {
+    const watch = this.participant.client.watch({ all: true }, options);
+    await watch.opened();
+    this.#seesFailovers = watch.source?.members[0]?.memberId === DATABASE_MEMBER;
+    for await (const delivered of watch) {
       const batch = history.append(delivered, clock.nowMs());
       onBatch?.(batch);
       if (batch.receivedMs >= mayCloseMs && prng.chance(1 / 50)) return;

@@ -174,6 +174,15 @@ test("a switchover ends no open watch, and starts no new lineage of backups", as
   assertEquals(historyOf(it.server.log), before);
 });
 
+test("a watch resumes on an instance that has followed the log across a switchover", async (it) => {
+  const seen = await follow(it.connect());
+  await it.switchOver();
+  it.moveTo(it.server);
+  await it.server.put("after", "");
+  await it.sleep(5_000);
+  assertEquals(seen, ["after"]);
+});
+
 for (const [name, kind] of Object.entries({ Lock, ReadLock })) {
   test(`a holder and a waiting ${name} outlast a reconnection after a switchover`, async (it) => {
     const client = it.connect();
@@ -182,7 +191,7 @@ for (const [name, kind] of Object.entries({ Lock, ReadLock })) {
     const waiting = kind.acquire(await Session.open(it.connect(), { ttlSeconds: 10 }), "job");
     await it.sleep(1_000);
     await it.switchOver();
-    it.moveTo(it.server);
+    it.moveTo(await it.start());
     await it.sleep(30_000);
     assert(!key.lost.aborted);
     await client.delete(held.key);
