@@ -5,14 +5,13 @@ import { assert } from "@std/assert";
 import { sleep } from "../../chaos/environment.ts";
 import { sized } from "../../support/size.ts";
 import { until } from "../../support/until.ts";
-import { checkOut, hasHistory } from "../../upgrade/releases.ts";
+import { checkOut, hasHistory, PREVIOUS, RELEASES } from "../../upgrade/releases.ts";
 import { Fleet, INSTANCE_PROGRAM, plainStore } from "./fleet.ts";
 import { postgresIgnored, PostgresServer } from "./postgres_server.ts";
 import { attempt } from "./registers.ts";
 
 /** How often each fault happens. */
 const ROUNDS = sized(1, 3);
-const RELEASE_0_4 = "21d00275";
 
 /** The two servers by their current roles. */
 interface Pair {
@@ -60,11 +59,10 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
 };
 
-/** Two instances of 0.4.0, which write all the time. Their own requests are not checked. */
+/** Two instances of the previous release, which write all the time. They are not checked. */
 async function startOldInstances(url: string) {
-  const { root } = await checkOut(RELEASE_0_4);
-  const source = Deno.readTextFileSync(INSTANCE_PROGRAM).replaceAll("../../../src/", "./src/")
-    .replace("host/serverless", "backend/serverless").replaceAll("/adapters/", "/");
+  const { root } = await checkOut(RELEASES[PREVIOUS]);
+  const source = Deno.readTextFileSync(INSTANCE_PROGRAM).replaceAll("../../../src/", "./src/");
   Deno.writeTextFileSync(`${root}/instance.ts`, source);
   const fleet = await Fleet.start(
     [url, url],
@@ -82,11 +80,6 @@ async function startOldInstances(url: string) {
     while (!end.signal.aborted) {
       const result = await attempt(fleet.ground, plainStore(instance).put("old", "v"));
       if (result !== undefined) old.writeCount++;
-      // 0.4.0 applies entries that a failover then loses, and stops.
-      if (instance.lines.splice(0).some((line) => line.startsWith("failed"))) {
-        await instance.end("SIGKILL");
-        instance.start();
-      }
       await sleep(fleet.ground, 20);
     }
   });
@@ -100,7 +93,6 @@ async function run(hasOldInstances: boolean): Promise<void> {
   const urlOf = (...servers: PostgresServer[]) =>
     `postgres://kvorum@${servers.map(({ port }) => `127.0.0.1:${port}`).join()}/postgres`;
   const [url, reversed] = [urlOf(first, second), urlOf(second, first)];
-  // The old instances create the store, at a level that they can read.
   await using old = hasOldInstances ? await startOldInstances(url) : null;
   await using fleet = await Fleet.start([url, url, reversed]);
   const { ground } = fleet;
@@ -126,6 +118,6 @@ Deno.test("instances lose no write and serve no stale read across PostgreSQL fai
   ignore: postgresIgnored,
 }, () => run(false));
 
-Deno.test("instances beside 0.4.0 lose no write and serve no stale read across failovers", {
+Deno.test(`instances beside ${PREVIOUS} lose no write and serve no stale read across failovers`, {
   ignore: postgresIgnored || !hasHistory,
 }, () => run(true));
