@@ -68,6 +68,11 @@ export function isOtherHistory(before: HistoryIdentity, now: HistoryIdentity): b
   return matches.length > 0 && !matches.includes(true) || before.clusterId !== now.clusterId;
 }
 
+/** Whether a store begins another history at each failover of its database. */
+export function reportsFailovers(members: readonly MemberInstance[]): boolean {
+  return members[0]?.memberId === DATABASE_MEMBER;
+}
+
 /** Checks that each stream of a watch continues the history of the previous ones. */
 export class WatchHistory {
   /** The highest revision that a server has reported. A requested start revision does not count. */
@@ -109,7 +114,7 @@ export class WatchHistory {
         if (!(error instanceof CompactedError)) throw new HistoryChangedError();
       }
       // Safety: the server may have caught up across a failover, which only a new stream reports.
-      if (members[0]?.memberId === DATABASE_MEMBER) {
+      if (reportsFailovers(members)) {
         throw new KvorumError("UNAVAILABLE", "the server was behind", { retryable: true });
       }
     }

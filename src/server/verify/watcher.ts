@@ -1,7 +1,7 @@
 /** The watch workload, whose record is also the model for all other checks. */
 import { CompactedError, HistoryChangedError } from "../../client/mod.ts";
+import { reportsFailovers } from "../../client/watch/watch_history.ts";
 import { pause } from "../../platform/wait.ts";
-import { DATABASE_MEMBER } from "../../proto/history.ts";
 import { type Context, type Participant, tolerate } from "./context.ts";
 import type { Tally } from "./guarantees.ts";
 import { type Batch, describeChanges, describeKey, History, type Version } from "./history.ts";
@@ -88,7 +88,7 @@ export class Watcher {
     const mayCloseMs = clock.nowMs() + (absenceMs ?? Infinity);
     const watch = this.participant.client.watch({ all: true }, options);
     await watch.opened();
-    this.#seesFailovers = watch.source?.members[0]?.memberId === DATABASE_MEMBER;
+    this.#seesFailovers = reportsFailovers(watch.source?.members ?? []);
     for await (const delivered of watch) {
       const batch = history.append(delivered, clock.nowMs());
       onBatch?.(batch);

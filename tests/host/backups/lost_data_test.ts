@@ -10,6 +10,7 @@ import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
+import { deleteEarlierClusters } from "./earlier_clusters.ts";
 
 const REMEDIES = /Restore a backup, choose another destination, or delete those backups/;
 
@@ -34,14 +35,6 @@ function memberDisk() {
     },
     restore: (source) => restoreMember(source, { storage: memoryLogStore(disk) }),
   };
-}
-
-/** What the manual advises after a recovery. */
-async function deleteEarlierClusters(dir) {
-  const listed = await directoryBackups(dir).list();
-  for (const { name, cluster } of listed) {
-    if (cluster !== listed.at(-1).cluster) fs.rmSync(`${dir}/${name}`);
-  }
 }
 
 const DISKS = {

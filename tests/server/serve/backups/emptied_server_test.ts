@@ -7,6 +7,7 @@ import { planOf } from "../../../../src/host/backups/plan.ts";
 import { ctl } from "../../../../src/server/cli/ctl.ts";
 import { directoryBackups } from "../../../../src/server/serve/backups/mod.ts";
 import { serve } from "../../../../src/server/serve/serve.ts";
+import { deleteEarlierClusters } from "../../../host/backups/earlier_clusters.ts";
 import { freePorts } from "../../../support/free_ports.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 import { until } from "../../../support/until.ts";
@@ -54,6 +55,7 @@ for (const [host, flagsOf] of Object.entries(HOSTS)) {
       const code = await ctl(["snapshot", "restore", backups, ...flagsOf(dir)], new FakeTerminal());
       assertEquals(code, run === 1 ? 1 : 0);
       assertEquals(await countRun(flagsOf(dir), backups), run);
+      await deleteEarlierClusters(backups);
     }
   });
 }
