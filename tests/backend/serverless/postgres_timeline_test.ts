@@ -1,5 +1,5 @@
 /** The wait of new holders after PostgreSQL has promoted a standby. */
-import { assertEquals, assertExists, assertRejects } from "@std/assert";
+import { assertEquals, assertExists, assertNotEquals, assertRejects } from "@std/assert";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
 import type { Append, SharedDatabase } from "../../../src/backend/serverless/database.ts";
 import { Lock, Session, type Store, tryLock } from "../../../src/entries/serverless.ts";
@@ -60,13 +60,30 @@ Deno.test("postgresDatabase() after a switchover", { ignore }, async (t) => {
   });
 });
 
-Deno.test("postgresDatabase() works where the timeline cannot be read", { ignore }, async () => {
+Deno.test("postgresDatabase() where the timeline cannot be read", { ignore }, async (t) => {
   await using server = await PostgresServer.create("fsync=off");
   await server.sql(`CREATE ROLE app LOGIN; GRANT CREATE ON SCHEMA public TO app;
     REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC`);
-  await using store = await open(server.url.replace("kvorum@", "app@"));
-  assertEquals(await isFree(store), true);
-  assertEquals(store.events, []);
+  const url = server.url.replace("kvorum@", "app@");
+
+  await t.step("grants locks at once, whatever a connection's time zone is", async () => {
+    for (const zone of ["UTC", "Asia/Tokyo"]) {
+      await server.sql(`ALTER ROLE app SET timezone = '${zone}'`);
+      await using store = await open(url);
+      assertEquals(await isFree(store), true);
+      assertEquals(store.events, []);
+    }
+  });
+
+  await t.step("grants no lock that a failover has lost", async () => {
+    const promote = await server.detachStandby();
+    const old = await open(url);
+    await Lock.acquire(await Session.open(old.client, { ttlSeconds }), "job");
+    await old.close();
+    await promote();
+    await using store = await open(url);
+    assertEquals(await isFree(store), false);
+  });
 });
 
 Deno.test("postgresDatabase() when a running role loses a privilege", { ignore }, async (t) => {
@@ -106,9 +123,10 @@ Deno.test("postgresDatabase() when a running role loses a privilege", { ignore }
       if (method === "recordTimeline") await database.recordTimeline!(append.timeline!);
       // The timeline that it requires cannot be confirmed, so the writer must read again.
       else assertEquals(await database[method]!(append), null);
-      assertEquals((await database.read(1)).timeline, undefined);
+      const { current } = (await database.read(1)).timeline!;
+      assertNotEquals(current, append.timeline);
       if (method === "recordTimeline") return;
-      assertExists(await database[method]!({ ...append, timeline: undefined }));
+      assertExists(await database[method]!({ ...append, timeline: current }));
       assertEquals((await database.read(1)).entries.length, 1);
     });
   }

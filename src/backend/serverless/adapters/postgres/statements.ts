@@ -37,6 +37,12 @@ const RESTARTED_MS = `CASE WHEN current_setting('synchronous_standby_names') <> 
  */
 const TIMELINE = `CASE WHEN NOT pg_is_in_recovery()
   THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END`;
+/**
+ * Stands for the timeline on a server that refuses to tell it. The start time identifies the
+ * server's process, so it differs after each failover, but also after a harmless restart.
+ */
+const SERVER_RUN = `CASE WHEN NOT pg_is_in_recovery()
+  THEN (extract(epoch FROM pg_postmaster_start_time()) * 1e6)::bigint::text END`;
 /** Keeps a server with `synchronous_commit = off` from acknowledging what a crash would lose. */
 const DURABLE = `CASE current_setting('synchronous_commit') WHEN 'off'
   THEN set_config('synchronous_commit', 'on', true) END`;
@@ -100,7 +106,7 @@ export function statementsFor(
   readsTimeline = true,
 ): Record<StatementName, string> {
   const { stores, log, mail, objects } = tables;
-  const timeline = readsTimeline ? TIMELINE : "NULL::text";
+  const timeline = readsTimeline ? TIMELINE : SERVER_RUN;
   const isSameTimeline = `($7::text IS NULL OR ${timeline} = $7)`;
   // The recorded timeline is an object of the store '', which no store can be named. A role that
   // cannot record one takes no locks either, so it sees the current one as recorded.
