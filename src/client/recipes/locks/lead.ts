@@ -17,6 +17,8 @@ import { checkOptions, handOut } from "../../../platform/options.ts";
 /** A shorter term is followed by a pause, so that elections cannot run in a tight loop. */
 const SHORT_TERM_MS = 100;
 const SHORT_TERM_PAUSE_MS = 250;
+/** A term ends only after its function, so a lost session's lease can be revoked at once. */
+const AWAITS_ITS_FUNCTION = { functionsEnded: () => {} };
 
 /** Options of {@linkcode lead}. */
 export interface LeadOptions extends Omit<HoldOptions, "deadlineMs"> {
@@ -84,7 +86,7 @@ export async function lead(
     await callHandler(session, signal, () => run(leading), isRetryable);
     if (signal.aborted || client.clock.nowMs() - startMs >= SHORT_TERM_MS) return;
     return SHORT_TERM_PAUSE_MS;
-  });
+  }, AWAITS_ITS_FUNCTION);
 }
 
 function isRetryable(error: unknown): boolean {

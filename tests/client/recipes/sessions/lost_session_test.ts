@@ -1,6 +1,6 @@
 /** What a recipe that runs in one session after another does while its store is unreachable. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { connect, KvorumError, type Session } from "../../../../src/client/mod.ts";
+import { connect, KvorumError, lead, type Session } from "../../../../src/client/mod.ts";
 import { runInSessions } from "../../../../src/client/recipes/sessions/hold.ts";
 import { aborted } from "../../../../src/client/recipes/wait.ts";
 import { LEASE } from "../../../../src/proto/lease.ts";
@@ -92,6 +92,39 @@ test("a lost session's lease is left to expire if its functions may still run", 
   await it.sleep(2_000);
   assertEquals([link.leases().length, link.revocationCount], [2, 0]);
   link.stop.abort();
+});
+
+test("a leader does not wait for the lease of its lost session", async (it) => {
+  const link = await linkIn(it);
+  let termCount = 0;
+  track(lead(link.client, "job", { signal: link.stop.signal }, ({ signal }) => {
+    termCount++;
+    return aborted(signal);
+  }));
+  await it.sleep(1_000);
+  link.isCut = true;
+  await it.sleep(TTL_MS);
+  link.isCut = false;
+  await it.sleep(1_000);
+  assertEquals(termCount, 2);
+  link.stop.abort();
+});
+
+test("a leader that is slow to stop keeps the next one waiting", async (it) => {
+  const link = await linkIn(it);
+  const stopped = Promise.withResolvers<void>();
+  const { signal } = link.stop;
+  track(lead(link.client, "job", { signal }, () => stopped.promise));
+  await it.sleep(1_000);
+  const next = track(lead(link.other, "job", { signal }, () => link.stop.abort()));
+  link.isCut = true;
+  await it.sleep(TTL_MS);
+  link.isCut = false;
+  await it.sleep(1_000);
+  assertEquals(next.state, "pending");
+  stopped.resolve();
+  await it.sleep(1_000);
+  assertEquals(next.state, "resolved");
 });
 
 for (const end of ["an abort", "close()"]) {
