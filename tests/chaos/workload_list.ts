@@ -1,5 +1,6 @@
 /** The workloads. One that is listed here runs on every host, under every fault. */
 import { CompactedError, HistoryChangedError, type KvorumClient } from "@kvorum/kvorum";
+import { reportsFailovers } from "../../src/client/watch/watch_history.ts";
 import { GUARANTEES } from "../../src/server/verify/guarantees.ts";
 import { Verification } from "../../src/server/verify/verification.ts";
 import { Bulk } from "./bulk.ts";
@@ -194,12 +195,15 @@ function prepareCallers({ env, truth, findings }: Setting): WorkloadRun {
   const ended: Seen[] = [];
   const recordEndedRuns = async (signal: AbortSignal) => {
     while (!signal.aborted) {
+      const watch = truth.watch(NAMES.job, { signal });
       try {
-        for await (const { revision, events } of truth.watch(NAMES.job, { signal })) {
+        for await (const { revision, events } of watch) {
           ended.push({ key: NAMES.job, value: events[0].kv.text(), revision });
         }
       } catch (error) {
-        const mustRestart = error instanceof CompactedError || error instanceof HistoryChangedError;
+        const mayFailOver = reportsFailovers(watch.source?.members ?? []);
+        const mustRestart = error instanceof CompactedError ||
+          mayFailOver && error instanceof HistoryChangedError;
         if (!signal.aborted && !mustRestart) throw error;
       }
     }

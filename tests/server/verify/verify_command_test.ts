@@ -11,6 +11,7 @@ import { ctl } from "../../../src/server/cli/ctl.ts";
 import { VERIFY_COMMAND, verifyWith } from "../../../src/server/cli/cluster/verify_command.ts";
 import { EventType } from "../../../src/proto/key_value.ts";
 import { Deployment } from "../../backend/serverless/deployment.ts";
+import { Served } from "../../backend/serverless/served.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import * as doubles from "./doubles.ts";
 
@@ -120,6 +121,29 @@ for (const kind of ["register/", "expiring/", "fenced/", "election/", "counter",
       assert(names.includes(guarantee), names.join());
     });
   }
+}
+
+for (const [lostMs, verdict] of [[0, "ok"], [300, "violated"]]) {
+  const name = `kvorum verify reports "${verdict}" after a failover that lost ${lostMs} ms`;
+  Deno.test(name, () =>
+    new Served().run(async (it) => {
+      await using _stack = it.stack;
+      it.server = await it.start();
+      const closed = new Promise(() => {});
+      const participants = Array.from({ length: 4 }, () => ({ client: it.connect(), closed }));
+      const terminal = new FakeTerminal();
+      const ended = verifyWith(invocationOf(["--duration=10s", "--json"], terminal), participants);
+      await it.sleep(3_000);
+      const promote = it.database.detachStandby();
+      if (lostMs > 0) await it.sleep(lostMs);
+      promote();
+      const next = await it.start();
+      // The lost revisions are issued again before any client reconnects.
+      for (let i = 0; i < 200; i++) await next.put("other", "");
+      it.moveTo(next);
+      await ended;
+      assertEquals(JSON.parse(terminal.text).verdict, verdict, terminal.text);
+    }));
 }
 
 test("catches two concurrent increments that return one count", async (it) => {
