@@ -56,6 +56,7 @@ class EntryWatch {
   readonly #options: EntryWatchOptions;
   readonly #stream: WatchStream;
   readonly #timer: Stoppable;
+  readonly #replayId: number | undefined;
   readonly #onAbort = () => this.close();
   #hasChanged = true;
   #isHeartbeatDue = false;
@@ -67,6 +68,7 @@ class EntryWatch {
   constructor(options: EntryWatchOptions) {
     this.#options = options;
     const { backend, databaseId, keys, signal } = options;
+    this.#replayId = backend.replayId;
     this.#stream = backend.machine.watches.openStream(() => this.#onEvents());
     const prefix = entriesPrefix(databaseId);
     for (const key of keys) {
@@ -135,7 +137,10 @@ class EntryWatch {
   }
 
   #tick(): void {
-    this.#leaderMissed = isCutOff(this.#options.backend) ? this.#leaderMissed + 1 : 0;
+    const { backend } = this.#options;
+    // A failover may have undone a write without an event. The next response has every entry.
+    if (backend.replayId !== this.#replayId) return this.close();
+    this.#leaderMissed = isCutOff(backend) ? this.#leaderMissed + 1 : 0;
     if (this.#leaderMissed >= LEADER_MISSED_MAX) return this.close();
     this.#isHeartbeatDue = true;
     this.#wake();

@@ -20,6 +20,8 @@ export class FeedService {
   constructor(backend: Backend, auditor?: Auditor) {
     this.#backend = backend;
     this.#feeds = new Feeds(sourceOf(backend, auditor));
+    // Safety: only a new feed tells its read replica that the history has changed.
+    backend.observeReplayId?.(() => this.#feeds.endAll(rpcError("leader changed")));
   }
 
   /**

@@ -61,6 +61,11 @@ export class Feeds implements FeedHost {
   /** Ends all feeds and rejects new ones, because the source is stopping. */
   close(reason: RpcError = rpcError("stopped")): void {
     this.#isClosed = true;
+    this.endAll(reason);
+  }
+
+  /** Ends all feeds that are open now. */
+  endAll(reason: RpcError): void {
     for (const call of [...this.#calls]) call.end(reason);
   }
 

@@ -1,61 +1,17 @@
 /** Remote clients that reconnect after a database's failover. Virtual time. */
 import { assert, assertEquals } from "@std/assert";
+import type { EntryReader } from "../../../src/api/kv_connect/entry_reader.ts";
+import { watchEntries } from "../../../src/api/kv_connect/entry_watch.ts";
 import { historyOf } from "../../../src/api/services/history.ts";
 import * as kvorum from "../../../src/entries/client.ts";
 import { openKv } from "../../../src/extras/deno_kv/mod.ts";
 import { ReadReplica } from "../../../src/host/read_replica/mod.ts";
-import type { Channel } from "../../../src/net/channel/channel.ts";
-import * as ChannelCode from "../../../src/proto/multiplex/channel_code.ts";
 import { HeldKey } from "../../../src/server/cli/locks/held_key.ts";
-import { Deployment, type Instance, NEAR } from "./deployment.ts";
-import { TimelineDatabase } from "./timeline_database.ts";
+import { NEAR } from "./deployment.ts";
+import { Served } from "./served.ts";
 
 const { HistoryChangedError, Lock, ReadLock, Session } = kvorum;
 const ALL = { prefix: "" };
-
-/** One address, behind which the instance can be replaced. */
-class Served extends Deployment {
-  override readonly database = new TimelineDatabase(() => this.clock.wallMs());
-  readonly stack = new AsyncDisposableStack();
-  readonly #channels: Channel[] = [];
-  server!: Instance;
-
-  readonly dial = (): Channel => {
-    const channel = this.server.stack.sockets.connect();
-    this.#channels.push(channel);
-    return channel;
-  };
-
-  connect(dial: () => Channel = this.dial): kvorum.KvorumClient {
-    return this.stack.use(kvorum.connect(dial, { clock: this.clock }));
-  }
-
-  /** Breaks all connections, so that the clients reconnect to `next`. */
-  moveTo(next: Instance): void {
-    this.server = next;
-    for (const channel of this.#channels.splice(0)) {
-      channel.close(ChannelCode.Unavailable, "moved");
-    }
-  }
-
-  /** Loses the write of "lost". A new instance passes its revision, and then serves the clients. */
-  async loseWrite(): Promise<void> {
-    const promote = this.database.detachStandby();
-    await this.server.put("lost", "1");
-    await this.sleep(1_000);
-    promote();
-    const next = await this.start();
-    for (const key of ["new 1", "new 2"]) await next.put(key, "1");
-    this.moveTo(next);
-    await this.sleep(5_000);
-  }
-
-  /** Promotes a standby that has every write, and lets the instance notice. */
-  async switchOver(): Promise<void> {
-    this.database.detachStandby()();
-    await this.server.get("any");
-  }
-}
 
 function test(name: string, scenario: (it: Served) => Promise<void>): void {
   Deno.test(name, () =>
@@ -200,3 +156,91 @@ for (const [name, kind] of Object.entries({ Lock, ReadLock })) {
     assert(key.lost.aborted);
   });
 }
+
+/** Loses the write of "lost" while the instance is cut off for so long that the log is trimmed. */
+async function loseWriteInOutage(it: Served): Promise<void> {
+  const promote = it.database.detachStandby();
+  await it.server.put("lost", "1");
+  await it.sleep(1_000);
+  it.isCutOff = true;
+  promote();
+  await it.writeAndTrim("new");
+}
+
+for (const kind of ["an open watch", "a watch that resumes"]) {
+  test(`${kind} ends if its instance skips to a snapshot across a failover`, async (it) => {
+    await it.useWeakLink();
+    const client = it.connect();
+    const seen = await follow(client);
+    await using view = await kvorum.liveList(client, ALL);
+    await loseWriteInOutage(it);
+    if (kind === "a watch that resumes") it.moveTo(it.server);
+    await it.skipToSnapshot();
+    assertEquals(seen, ["lost", HistoryChangedError.name]);
+    assertEquals(namesOf(view.value), namesOf((await client.range(ALL)).kvs));
+  });
+}
+
+test("a read replica reloads if its instance skips to a snapshot across a failover", async (it) => {
+  await it.useWeakLink();
+  await using replica = await ReadReplica.open({ endpoints: it.dial, clock: it.clock });
+  await loseWriteInOutage(it);
+  await it.skipToSnapshot();
+  const [copied, stored] = [await replica.client.range(ALL), await it.connect().range(ALL)];
+  assertEquals(namesOf(copied.kvs), namesOf(stored.kvs));
+});
+
+test("a watch of KV Connect ends if its instance skips across a failover", async (it) => {
+  await it.useWeakLink();
+  const body = watchEntries({
+    backend: it.server.log,
+    reader: { get: () => null } as unknown as EntryReader,
+    databaseId: new Uint8Array(16),
+    keys: [new Uint8Array([1])],
+    isAllowed: () => true,
+    signal: undefined,
+  });
+  let hasEnded = false;
+  Array.fromAsync(body).then(() => hasEnded = true);
+  await loseWriteInOutage(it);
+  assertEquals(hasEnded, false);
+  await it.skipToSnapshot();
+  assertEquals(hasEnded, true);
+});
+
+test("a watch ends if a failover falls between a read and the snapshot after it", async (it) => {
+  await it.useWeakLink();
+  const seen = await follow(it.connect());
+  await it.server.put("before", "1");
+  it.isCutOff = true;
+  await it.writeAndTrim("new");
+  it.onCall = (method) => void (method === "readSnapshot" && it.database.current++);
+  await it.skipToSnapshot();
+  assertEquals(seen, ["before", HistoryChangedError.name]);
+});
+
+test("a watch continues if its instance skips to a snapshot within a timeline", async (it) => {
+  await it.useWeakLink();
+  const seen = await follow(it.connect());
+  await it.switchOver();
+  it.isCutOff = true;
+  await it.writeAndTrim("new");
+  await it.skipToSnapshot();
+  it.moveTo(it.server);
+  await it.server.put("after", "1");
+  await it.sleep(5_000);
+  assertEquals(seen, [...Array.from({ length: 10 }, (_, i) => `new ${i}`), "after"]);
+});
+
+test("a live view of the store's own client reloads after such a skip", async (it) => {
+  const { store } = await it.open({
+    fate: () => it.isCutOff ? { ...NEAR, lost: "request" } : NEAR,
+  });
+  await using _store = store;
+  await using view = await kvorum.liveList(store.client, ALL);
+  await loseWriteInOutage(it);
+  assertEquals(namesOf(view.value), ["lost"]);
+  it.isCutOff = false;
+  await it.sleep(60_000);
+  assertEquals(namesOf(view.value), Array.from({ length: 10 }, (_, i) => `new ${i}`));
+});

@@ -1,6 +1,7 @@
 import type { Mutant } from "./mutant_source.ts";
 
 const FAILOVER_TEST = "backend/serverless/failover_wait_test.ts";
+const WATCH_TEST = "backend/serverless/failover_watch_test.ts";
 const LOST_DATA_TEST = "host/backups/lost_data_test.ts";
 
 /** Bugs with which a store that has lost its past passes for whole. */
@@ -25,6 +26,41 @@ export const LOST_PAST_MUTANTS: readonly Mutant[] = [
     search: "leases.locks.restartAll();",
     replace: "{}",
     caughtBy: [FAILOVER_TEST, "a lock whose renewals were lost stays held for a whole TTL"],
+  },
+  {
+    name: "a lost past: a watch resumes on an instance that has skipped across a failover",
+    file: "backend/serverless/shared_log.ts",
+    search: "this.#replayId = null;",
+    replace: "",
+    caughtBy: [WATCH_TEST, "ends if its instance skips to a snapshot across a failover"],
+  },
+  {
+    name: "a lost past: an open watch outlasts a skip across a failover",
+    file: "api/services/watch_service.ts",
+    search: 'this.#endAll("leader changed")',
+    replace: "{}",
+    caughtBy: [WATCH_TEST, "ends if its instance skips to a snapshot across a failover"],
+  },
+  {
+    name: "a lost past: an open feed outlasts a skip across a failover",
+    file: "api/services/feed_service.ts",
+    search: 'this.#feeds.endAll(rpcError("leader changed"))',
+    replace: "{}",
+    caughtBy: [WATCH_TEST, "a read replica reloads if its instance skips"],
+  },
+  {
+    name: "a lost past: a watch of KV Connect outlasts a skip across a failover",
+    file: "api/kv_connect/entry_watch.ts",
+    search: "backend.replayId !== this.#replayId",
+    replace: "false",
+    caughtBy: [WATCH_TEST, "a watch of KV Connect ends if its instance skips across a failover"],
+  },
+  {
+    name: "a lost past: a snapshot counts as part of the last read's timeline",
+    file: "backend/serverless/log/log_reader.ts",
+    search: "await this.#context.beforeRestore?.();",
+    replace: "",
+    caughtBy: [WATCH_TEST, "a watch ends if a failover falls between a read and the snapshot"],
   },
   {
     name: "a lost past: a worker starts a job whose claim found a failover",

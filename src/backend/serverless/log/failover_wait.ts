@@ -55,6 +55,11 @@ export class FailoverWait {
     return this.#timeline !== null;
   }
 
+  /** Whether there was a failover since the state last reached the log's tip. */
+  get isAheadOfState(): boolean {
+    return this.hasTimeline && this.#timeline !== this.#context.state.timeline;
+  }
+
   /** The time since a failover that the log may not show yet, or `Infinity`. */
   get msSinceNoticed(): number {
     return this.#noticedMs === null ? Infinity : this.#context.clock.nowMs() - this.#noticedMs;
@@ -70,10 +75,15 @@ export class FailoverWait {
     this.#mustRestartLocks = true;
   }
 
+  /** Call it before a snapshot is applied, which may be newer than the last read's timeline. */
+  async readTimeline(): Promise<void> {
+    if (!this.hasTimeline) return;
+    this.beforeEntries(await this.#context.database.read(Number.MAX_SAFE_INTEGER));
+  }
+
   /** Call it when a read has reached the tip, before any lock can expire. */
   atTip({ timeline, mayBeDeposed }: LogTail): void {
     const { state, leases, clock } = this.#context;
-    // If the role may no longer read the timeline, no append could meet the old one.
     state.timeline = timeline?.current;
     if (timeline === undefined) return;
     const isRecorded = timeline.recorded === timeline.current;

@@ -37,6 +37,8 @@ interface ReaderContext extends LogContext {
   onRead?(tail: LogTail): void;
   /** The read that began at `started` has ended at the state's current index. */
   onTail(tail: LogTail, started: Instant): void;
+  /** A snapshot was downloaded, and replaces the state once this resolves. */
+  beforeRestore?(): Promise<void>;
   /** A snapshot has replaced the state. */
   onRestored(position: Position): void;
   /** Whether to apply every entry that the database still has, even if a snapshot costs less. */
@@ -221,6 +223,7 @@ export class LogReader {
     const knownIndex = state.index;
     for (const { id, bytes } of engine.heldSegments()) this.#segments.set(id, bytes);
     const snapshot = await loadSnapshot(database, this.#segments);
+    await this.#context.beforeRestore?.();
     this.#segments.clear();
     if (snapshot?.clusterId !== state.clusterId) throw new HistoryChangedError(knownIndex);
     if (snapshot.index <= knownIndex) {
