@@ -383,6 +383,9 @@ Deno.test("FetchTransport is lost once every server has failed", async () => {
 
 Deno.test("FetchTransport rejects an empty list and an invalid URL", () => {
   assertThrows(() => new FetchTransport([]), TypeError, "endpoints is empty");
+  for (const wrong of [undefined, "http://a"]) {
+    assertThrows(() => new FetchTransport(wrong), TypeError, "needs an array of URLs");
+  }
   assertThrows(() => new FetchTransport(["nowhere"]), TypeError);
 });
 
