@@ -2,6 +2,9 @@ import type { Mutant } from "./mutant_source.ts";
 
 const WORKER = "client/recipes/partitions/worker.ts";
 const ENTRIES = "client/recipes/partitions/entries.ts";
+const ROSTER = "client/recipes/partitions/roster.ts";
+const ROSTER_TESTS = "client/recipes/partitions/roster_test.ts";
+const DELAY_TESTS = "client/recipes/partitions/delays_test.ts";
 const TESTS = "client/recipes/partitions/own_partitions_test.ts";
 
 /** Bugs of partitions, fences and the checks of held entries. */
@@ -12,6 +15,34 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     search: "nested([isFree], [put])",
     replace: "nested([], [put])",
     caughtBy: [TESTS, "cannot claim a partition that is taken"],
+  },
+  {
+    name: "partitions: a late release deletes a later claim",
+    file: ENTRIES,
+    search: "nested([fenceOf(entry)], [op.delete",
+    replace: "nested([], [op.delete",
+    caughtBy: [DELAY_TESTS, "a late release keeps the entry of a later claim"],
+  },
+  {
+    name: "partitions: a late view takes a claim for lost",
+    file: WORKER,
+    search: "token !== null && roster.revision >= token",
+    replace: "token !== null",
+    caughtBy: [DELAY_TESTS, "keeps running while the watch has yet to show its claim"],
+  },
+  {
+    name: "partitions: a reload keeps dead owners",
+    file: ROSTER,
+    search: "map.clear();",
+    replace: "{}",
+    caughtBy: [ROSTER_TESTS, "a snapshot replaces all earlier owners and workers"],
+  },
+  {
+    name: "partitions: a reload ranks workers by key",
+    file: ROSTER,
+    search: "kvs.toSorted((a, b) => a.createRevision - b.createRevision)",
+    replace: "kvs",
+    caughtBy: [ROSTER_TESTS, "a snapshot ranks workers by age"],
   },
   {
     name: "partitions: a claim ignores another count",
