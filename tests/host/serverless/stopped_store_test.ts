@@ -1,8 +1,15 @@
-import { assertEquals, assertInstanceOf, assertRejects, assertStringIncludes } from "@std/assert";
+import {
+  assertEquals,
+  assertInstanceOf,
+  assertRejects,
+  assertStringIncludes,
+  assertThrows,
+} from "@std/assert";
 import { openKv } from "../../../src/extras/deno_kv/mod.ts";
 import * as kvorum from "../../../src/entries/serverless.ts";
 import { MemoryDatabase } from "../../backend/serverless/memory_database.ts";
 import { until } from "../../support/until.ts";
+import { captureWarnings } from "../../support/warnings.ts";
 
 const CAUSE = "the data was erased";
 /** Far longer than the test's time limit, so that only the stop can end a wait. */
@@ -108,20 +115,30 @@ Deno.test("a write in flight when the store stops has an unknown outcome", async
   assertStringIncludes((await writing).message, CAUSE);
 });
 
-Deno.test("a store that stops empties live views and caches, and ends sessions", async () => {
+Deno.test("a store that stops fails live views and caches, and ends sessions", async () => {
   await using it = await erasableStore();
   const { client } = it.store;
   await client.put("k", "v");
   const live = await kvorum.Live.follow(client, "k", (keys) => keys.get("k")?.text());
+  await client.put("web/port", "8080");
+  const list = await kvorum.liveList(client, { prefix: "web/" });
+  const settings = await kvorum.liveConfiguration(client, "web/", { port: 80 });
+  using warnings = captureWarnings();
   const seen: unknown[] = [];
   live.subscribe(() => seen.push(live.value));
+  live.subscribe(() => seen.push("notified"));
   const session = await kvorum.Session.open(client, HELD);
   const presence = await kvorum.Presence.join(client, "room");
   const cached = kvorum.leasing(client, "owners/");
   await cached.get("k");
   await it.erase();
   await untilAborted({ signal: live.ended });
-  assertEquals(seen, [undefined]);
+  assertEquals([seen, warnings.lines.length], [["notified"], 1]);
+  for (const view of [live, list, settings]) {
+    await untilAborted({ signal: view.ended });
+    assertThrows(() => view.value, kvorum.KvorumError, CAUSE);
+    assertThrows(() => view.getSnapshot(), kvorum.KvorumError, CAUSE);
+  }
   assertEquals(live.ended.reason.cause, it.cause);
   assertStringIncludes(session.lost.reason.message, CAUSE);
   await assertRejects(() => presence.update(1), kvorum.KvorumError, CAUSE);

@@ -1,7 +1,6 @@
-/**
- * Keeps the error of a list's invalid key from ending the process when a listener reads the list.
- */
+/** Keeps a listener that reads a view without a true value from ending the process. */
 import { warnOnce } from "../../../platform/warnings.ts";
+import { KvorumError } from "../../errors.ts";
 
 type Listener = EventListenerOrEventListenerObject;
 
@@ -36,6 +35,9 @@ export class ListenerGuards {
 
   readonly #onError = (error: unknown): void => {
     if (!this.#tolerated.has(Object(error))) throw error;
+    if (error instanceof KvorumError) {
+      return warnOnce(`a listener has read a live view, and has failed: ${error.message}`);
+    }
     warnOnce(
       "a listener has read a liveList with a value that cannot be decoded, and has failed; catch " +
         "that error to get its key, or pass onInvalid to leave such keys out",
