@@ -36,6 +36,8 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
     oneOf((await import("../backend/serverless/lock_clocks.ts")).LOCK_CLOCKS),
   "ordered-appends": async () =>
     (await import("../backend/serverless/ordered_simulation.ts")).ORDERED_APPENDS,
+  "failovers": async () =>
+    (await import("../backend/serverless/failovers/simulation.ts")).FAILOVERS,
   "paged": async () =>
     oneOf((await import("../backend/serverless/paged/simulation.ts")).PAGED_STORES),
   "bucket": async () => (await import("../extras/bucket/simulation.ts")).BUCKET,
