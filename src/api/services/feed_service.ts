@@ -21,7 +21,7 @@ export class FeedService {
     this.#backend = backend;
     this.#feeds = new Feeds(sourceOf(backend, auditor));
     // Safety: only a new feed tells its read replica that the history has changed.
-    backend.observeReplayId?.(() => this.#feeds.endAll(rpcError("leader changed")));
+    backend.observeFailovers?.(() => this.#feeds.endAll(rpcError("leader changed")));
   }
 
   /**

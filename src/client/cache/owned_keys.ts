@@ -175,6 +175,8 @@ export class OwnedKeys {
     });
     try {
       const watch = this.#client.watch({ prefix: this.#prefix }, { signal: session.lost });
+      // Safety: a failover may lose any later read of the cache, and its ownership with it.
+      watch.history.readRevision = Infinity;
       await abortable(watch.opened(), signal);
       await this.#mark(session, signal);
       if (!this.#isClosed) {

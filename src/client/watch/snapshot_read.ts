@@ -14,6 +14,7 @@ import { toRangeResult } from "../kv/results.ts";
 import { PAGE_SIZE, RESPONSE_TIMEOUT_MS } from "../limits.ts";
 import type { ClientStream } from "../transport/transport.ts";
 import type { Watch } from "./watch.ts";
+import { reportsFailovers } from "./watch_history.ts";
 
 /** A page has at least one value. The largest takes this long at 0.8 Mbit/s. */
 const LARGE_VALUE_MS = 16_000;
@@ -90,6 +91,8 @@ async function firstPageBeside(
     const watchedAfter = await openedBeforeDeadline(client, watch, timeoutMs) - 1;
     // Safety: a watch that was retried may have reached the successor of the page's cluster.
     if (watch.source?.isCopy || watch.wasRetried) return null;
+    // Safety: another instance may have served the page, before a failover that the watch is past.
+    if (client.host.hasFewStreams && reportsFailovers(watch.source?.members ?? [])) return null;
     const first = await page;
     // Safety: the watch does not report a write between an older page and its own start.
     return first.revision >= watchedAfter ? first : null;

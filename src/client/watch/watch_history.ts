@@ -73,10 +73,23 @@ export function reportsFailovers(members: readonly MemberInstance[]): boolean {
   return members[0]?.memberId === DATABASE_MEMBER;
 }
 
+/** Whether the database has failed over between two reports, even if it has lost nothing. */
+function hasFailedOver(
+  before: readonly MemberInstance[],
+  now: readonly MemberInstance[],
+): boolean {
+  return [before, now].every(reportsFailovers) && before[0].instance !== now[0].instance;
+}
+
 /** Checks that each stream of a watch continues the history of the previous ones. */
 export class WatchHistory {
   /** The highest revision that a server has reported. A requested start revision does not count. */
   revision = 0;
+  /**
+   * The newest revision of the reads that the watch is to keep current. Another instance may have
+   * served them, so a failover can lose their writes before the watch's own instance has seen any.
+   */
+  readRevision = 0;
   #clusterId = 0n;
   #members: readonly MemberInstance[] = [];
 
@@ -101,6 +114,9 @@ export class WatchHistory {
     const members = history?.members ?? this.#members;
     this.#clusterId ||= clusterId;
     if (isOtherHistory(this.identity, { clusterId, members })) throw new HistoryChangedError();
+    if (this.revision < this.readRevision && hasFailedOver(this.#members, members)) {
+      throw new HistoryChangedError();
+    }
     if (revision < this.revision) {
       // Either this server lags or the revision is lost. A linearizable read at it tells which.
       const request = create(RangeRequest, { key, revision: this.revision, countOnly: true });

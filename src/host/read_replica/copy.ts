@@ -3,6 +3,7 @@ import type { SliceScheduler } from "../../base/slice_scheduler.ts";
 import type { StepBudget } from "../../base/step_budget.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { KvorumError } from "../../client/errors.ts";
+import { reportsFailovers } from "../../client/watch/watch_history.ts";
 import { ImportPass } from "../../core/mvcc/import_pass.ts";
 import type { KeySet } from "../../core/mvcc/key_set.ts";
 import { MvccStore } from "../../core/mvcc/store.ts";
@@ -45,6 +46,8 @@ interface CopyOptions {
 export interface CopyReader {
   /** The copy receives no more changes. If `isForbidden`, nothing more may be read from it. */
   retire(isForbidden: boolean): void;
+  /** The history has changed. Only a new stream tells the client, so this one must end now. */
+  interrupt(): void;
 }
 
 /**
@@ -143,6 +146,19 @@ export class Copy {
     const { store } = this;
     while (store.compacting) store.compactStep(Infinity);
     store.compact(Math.min(revision, store.revision));
+  }
+
+  /**
+   * Takes the history of a feed that resumes this copy.
+   *
+   * Safety: a database's history names the timeline and the instance that the events come from.
+   */
+  continueIn(instances: number[], history: History | undefined): void {
+    if (reportsFailovers(history?.members ?? []) && `${instances}` !== `${this.instances}`) {
+      for (const reader of this.readers) reader.interrupt();
+    }
+    this.instances = instances;
+    this.history = history;
   }
 
   /** Ends all readers, because the copy has been replaced or dropped. */

@@ -95,7 +95,10 @@ export class DownstreamFeeds {
       headerAt: (revision) => copy.headerAt(revision),
     });
     this.#copy = copy;
-    copy.readers.add({ retire: () => feeds.close() });
+    copy.readers.add({
+      retire: () => feeds.close(),
+      interrupt: () => feeds.endAll(rpcError("leader changed")),
+    });
     return feeds;
   }
 }

@@ -151,6 +151,29 @@ test("a lock whose renewals were lost stays held for a whole TTL", async (it) =>
   assert(it.clock.nowMs() - promotedMs >= TTL_MS);
 });
 
+test("an instance that opens later also counts a lock's TTL from then", async (it) => {
+  const options = { lockClockErrorMs: 100 };
+  await Lock.acquire(await Session.open(await it.client(options), { ttlSeconds }), "job");
+  const promote = it.database.detachStandby();
+  await it.sleep(12_000);
+  promote();
+  const promotedMs = it.clock.nowMs();
+  await (await it.open(options)).store.close();
+  await Lock.acquire(await Session.open(await it.client(options), { ttlSeconds: 2 }), "job");
+  it.assertWaitedTtl(promotedMs);
+});
+
+test("nothing is written to a read-only server", async (it) => {
+  await it.client();
+  it.switchOver();
+  const { database } = it;
+  const [read, tip] = [database.read.bind(database), database.tip];
+  database.read = async (from) => ({ ...await read(from), mayBeDeposed: true });
+  await it.client();
+  await it.sleep(1_000);
+  assertEquals([database.recorded, database.tip], ["1", tip]);
+});
+
 test("held locks and watches continue if no write was lost", async (it) => {
   const client = await it.client();
   const held = await Lock.acquire(await Session.open(client, { ttlSeconds }), "job");

@@ -1,13 +1,21 @@
 /** Remote clients that reconnect after a database's failover. Virtual time. */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { ANONYMOUS_CONTEXT } from "../../../src/api/call_context.ts";
+import { dataRoutes } from "../../../src/api/http_protocols.ts";
 import type { EntryReader } from "../../../src/api/kv_connect/entry_reader.ts";
 import { watchEntries } from "../../../src/api/kv_connect/entry_watch.ts";
 import { historyOf } from "../../../src/api/services/history.ts";
+import { ServingStack } from "../../../src/api/serving_stack.ts";
 import * as kvorum from "../../../src/entries/client.ts";
 import { openKv } from "../../../src/extras/deno_kv/mod.ts";
 import { ReadReplica } from "../../../src/host/read_replica/mod.ts";
+import { openStore } from "../../../src/host/serverless/mod.ts";
+import { create } from "../../../src/proto/codec.ts";
+import { WatchCreateRequest, WatchRequest } from "../../../src/proto/watch.ts";
 import { HeldKey } from "../../../src/server/cli/locks/held_key.ts";
+import { track } from "../../support/virtual_time.ts";
 import { NEAR } from "./deployment.ts";
+import { MemoryDatabase } from "./memory_database.ts";
 import { Served } from "./served.ts";
 
 const { HistoryChangedError, Lock, ReadLock, Session } = kvorum;
@@ -214,9 +222,32 @@ test("a watch ends if a failover falls between a read and the snapshot after it"
   await it.server.put("before", "1");
   it.isCutOff = true;
   await it.writeAndTrim("new");
-  it.onCall = (method) => void (method === "readSnapshot" && it.database.current++);
+  it.onCall = (method) => void (method === "readSnapshot" && (it.database.current = 2));
   await it.skipToSnapshot();
   assertEquals(seen, ["before", HistoryChangedError.name]);
+});
+
+test("a lost write whose response arrives after the failover hides no event", async (it) => {
+  const isAppend = (method: string) => method.startsWith("append");
+  // The read that accompanies an append must reach the new primary.
+  const far = { ...NEAR, requestMs: 20 };
+  let responseMs = NEAR.responseMs;
+  it.moveTo(
+    await it.start({ fate: (method) => isAppend(method) ? { ...NEAR, responseMs } : far }),
+  );
+  const seen = await follow(it.connect());
+  await it.sleep(1_000);
+  const promote = it.database.detachStandby();
+  responseMs = 2_000;
+  track(it.server.put("lost", "1"));
+  await it.sleep(NEAR.requestMs + 1);
+  promote();
+  await it.server.log.closed;
+  const next = await it.start();
+  for (const key of ["new 1", "new 2"]) await next.put(key, "1");
+  it.moveTo(next);
+  await it.sleep(5_000);
+  assertEquals(seen, ["new 1", "new 2"]);
 });
 
 test("a watch continues if its instance skips to a snapshot within a timeline", async (it) => {
@@ -243,4 +274,159 @@ test("a live view of the store's own client reloads after such a skip", async (i
   it.isCutOff = false;
   await it.sleep(60_000);
   assertEquals(namesOf(view.value), Array.from({ length: 10 }, (_, i) => `new ${i}`));
+});
+
+test("a watch that was open during a switchover moves to another instance later", async (it) => {
+  await using replica = await ReadReplica.open({ endpoints: it.dial, clock: it.clock });
+  await using chained = await ReadReplica.open({
+    endpoints: () => replica.dial(),
+    clock: it.clock,
+  });
+  const clients = [it.connect(), ...[replica, chained].map((of) => it.connect(() => of.dial()))];
+  const seen = await Promise.all(clients.map(follow));
+  await it.switchOver();
+  await it.sleep(1_000);
+  it.moveTo(await it.start());
+  await it.server.put("after", "");
+  await it.sleep(5_000);
+  assertEquals(seen, [["after"], ["after"], ["after"]]);
+});
+
+test("a watch moves between read replicas after a switchover", async (it) => {
+  const open = (endpoints: typeof it.dial) => ReadReplica.open({ endpoints, clock: it.clock });
+  const other = await it.start();
+  await using first = await open(it.dial);
+  await using second = await open(() => other.stack.sockets.connect());
+  let replica = first;
+  const seen = await follow(it.connect(() => replica.dial()));
+  await it.switchOver();
+  await it.sleep(5_000);
+  replica = second;
+  await first.close();
+  await it.server.put("after", "");
+  await it.sleep(5_000);
+  assertEquals(seen, ["after"]);
+});
+
+/** Serves the clients from an instance that is about to lose "lost", which `first` never sees. */
+async function loseWriteElsewhere(it: Served, meanwhile = () => Promise.resolve()): Promise<void> {
+  const first = it.server;
+  it.moveTo(await it.start());
+  await it.sleep(1_000);
+  it.isCutOff = true;
+  const promote = it.database.detachStandby();
+  await it.server.put("lost", "1");
+  await it.sleep(1_000);
+  await meanwhile();
+  promote();
+  it.isCutOff = false;
+  await it.sleep(5_000);
+  await first.put("new", "1");
+  it.moveTo(first);
+  await it.sleep(5_000);
+}
+
+test("a replica's watch ends if its feed returns from an instance with lost writes", async (it) => {
+  await it.useWeakLink();
+  await using replica = await ReadReplica.open({ endpoints: it.dial, clock: it.clock });
+  await replica.client.get("any");
+  const seen = await follow(it.connect(() => replica.dial()));
+  await loseWriteElsewhere(it);
+  assertEquals(seen, ["lost", HistoryChangedError.name]);
+});
+
+/** Starts a mirror, and returns functions that stop it and that start it again. */
+async function startMirror(it: Served) {
+  await it.server.put("first", "1");
+  const target = it.stack.use(await openStore({ database: new MemoryDatabase(), clock: it.clock }));
+  const start = (signal?: AbortSignal) =>
+    kvorum.mirror(it.connect(), target.client, { all: true, progressKey: "progress", signal });
+  const stopping = new AbortController();
+  const running = Promise.allSettled([Array.fromAsync(start(stopping.signal))]);
+  await it.sleep(1_000);
+  return { start, stop: async () => void (stopping.abort(), await running) };
+}
+
+test("a mirror that returns from an instance with lost writes deletes nothing", async (it) => {
+  await it.useWeakLink();
+  const { start, stop } = await startMirror(it);
+  await loseWriteElsewhere(it, stop);
+  await assertRejects(() => start().next(), kvorum.KvorumError, "the source lacks keys");
+});
+
+test("a mirror that has followed a switchover resumes on another instance", async (it) => {
+  const { start, stop } = await startMirror(it);
+  await it.switchOver();
+  await it.server.put("second", "1");
+  await it.sleep(1_000);
+  await stop();
+  it.moveTo(await it.start());
+  await it.connect().delete("first");
+  const resumed = start();
+  assertEquals((await resumed.next()).value?.deletes, 1);
+  await resumed.return();
+});
+
+test("a switchover ends no watch of etcd's clients", async (it) => {
+  const call = it.server.services.watch.watch(ANONYMOUS_CONTEXT);
+  const createRequest = create(WatchCreateRequest, { key: new Uint8Array([1]) });
+  call.send(create(WatchRequest, { createRequest }));
+  await it.switchOver();
+  assertEquals(call.ended, false);
+  call.end();
+});
+
+/**
+ * A client of `fetch` whose watches reach an instance that lags behind the write of "lost", and
+ * whose other calls do not. `promote` loses that write.
+ */
+async function splitClient(it: Served, { isWatched }: { isWatched: boolean }) {
+  let isStalled = false;
+  const fate = () => isStalled ? { requestMs: 400, responseMs: 400 } : NEAR;
+  const lagging = await it.start({ fate });
+  // An instance that has a watcher does not catch up before it creates another one.
+  if (isWatched) await follow(it.connect(() => lagging.stack.sockets.connect()));
+  const fetch = (request: Request) => {
+    const { services } = request.url.includes("/watch") ? lagging : it.server;
+    return new ServingStack(services, [dataRoutes]).fetch(request);
+  };
+  const { clock } = it;
+  const transport = new kvorum.FetchTransport(["http://store"], { fetch, clock });
+  const client = it.stack.use(kvorum.connect([], { transport, clock }));
+  await client.get("lost");
+  const beginLoss = async () => {
+    isStalled = true;
+    const promote = it.database.detachStandby();
+    await it.server.put("lost", "1");
+    return async () => {
+      promote();
+      isStalled = false;
+      it.server = await it.start();
+      await it.sleep(10_000);
+    };
+  };
+  return { client, beginLoss };
+}
+
+for (const isWatched of [true, false]) {
+  const opens = isWatched ? "before" : "after";
+  test(`a view drops a lost write if its watch opens elsewhere, ${opens} the loss`, async (it) => {
+    const { client, beginLoss } = await splitClient(it, { isWatched });
+    const lose = await beginLoss();
+    const opening = kvorum.liveList(client, ALL);
+    await it.sleep(100);
+    await lose();
+    await using view = await opening;
+    assertEquals(namesOf(view.value), []);
+  });
+}
+
+test("a leasing cache drops a lost write that its watch's instance never saw", async (it) => {
+  const { client, beginLoss } = await splitClient(it, { isWatched: true });
+  await using cached = kvorum.leasing(client, "cache/");
+  await cached.get("other");
+  const lose = await beginLoss();
+  assertEquals((await cached.get("lost"))?.text(), "1");
+  await lose();
+  assertEquals(await cached.get("lost"), null);
 });

@@ -19,6 +19,7 @@ import { LeaseGrantRequest } from "../../../proto/lease.ts";
 import type { LogTail } from "../database.ts";
 import { RequestRejectedError } from "../errors.ts";
 import type { LogContext } from "./context.ts";
+import type { StateTimeline } from "./state_timeline.ts";
 
 /** After the database has rejected a write, as a full one does, reads start no other this long. */
 const REJECTED_PAUSE_MS = 10_000;
@@ -27,6 +28,7 @@ const REJECTED_PAUSE_MS = 10_000;
 interface FailoverContext extends LogContext {
   /** Commits a command of the store itself. */
   propose(kind: CommandKind, body: Uint8Array): Promise<unknown>;
+  readonly stateTimeline: StateTimeline;
 }
 
 /** Follows the database's timeline. */
@@ -45,7 +47,7 @@ export class FailoverWait {
     this.#context = context;
   }
 
-  /** The timeline of the last read. It changes before an entry of a new timeline is applied. */
+  /** The timeline of the last read. */
   get timeline(): string | null {
     return this.#timeline;
   }
@@ -55,30 +57,34 @@ export class FailoverWait {
     return this.#timeline !== null;
   }
 
-  /** Whether there was a failover since the state last reached the log's tip. */
-  get isAheadOfState(): boolean {
-    return this.hasTimeline && this.#timeline !== this.#context.state.timeline;
-  }
-
   /** The time since a failover that the log may not show yet, or `Infinity`. */
   get msSinceNoticed(): number {
     return this.#noticedMs === null ? Infinity : this.#context.clock.nowMs() - this.#noticedMs;
   }
 
   /** Call it with each read, before its entries are applied. */
-  beforeEntries({ timeline }: LogTail): void {
+  beforeEntries(tail: LogTail): void {
+    const { timeline } = tail;
     if (timeline === undefined) return;
     const previous = this.#timeline ?? timeline.recorded ?? timeline.current;
     this.#timeline = timeline.current;
+    this.#context.stateTimeline.beforeEntries(timeline.current, tail);
     if (previous === timeline.current) return;
     this.#noticedMs = this.#context.clock.nowMs();
     this.#mustRestartLocks = true;
   }
 
-  /** Call it before a snapshot is applied, which may be newer than the last read's timeline. */
-  async readTimeline(): Promise<void> {
-    if (!this.hasTimeline) return;
-    this.beforeEntries(await this.#context.database.read(Number.MAX_SAFE_INTEGER));
+  /**
+   * Call it before a snapshot is downloaded, and its result afterwards. That resolves with false if
+   * a failover has come between, so that the snapshot may belong to either timeline.
+   */
+  pinTimeline(): () => Promise<boolean> {
+    const before = this.#timeline;
+    return async () => {
+      if (before === null) return true;
+      this.beforeEntries(await this.#context.database.read(Number.MAX_SAFE_INTEGER));
+      return this.#timeline === before;
+    };
   }
 
   /** Call it when a read has reached the tip, before any lock can expire. */

@@ -37,8 +37,8 @@ interface ReaderContext extends LogContext {
   onRead?(tail: LogTail): void;
   /** The read that began at `started` has ended at the state's current index. */
   onTail(tail: LogTail, started: Instant): void;
-  /** A snapshot was downloaded, and replaces the state once this resolves. */
-  beforeRestore?(): Promise<void>;
+  /** Returns a function that tells whether the database's timeline is still the same. */
+  pinTimeline(): () => Promise<boolean>;
   /** A snapshot has replaced the state. */
   onRestored(position: Position): void;
   /** Whether to apply every entry that the database still has, even if a snapshot costs less. */
@@ -222,9 +222,11 @@ export class LogReader {
     const { database, engine, state, onRestored } = this.#context;
     const knownIndex = state.index;
     for (const { id, bytes } of engine.heldSegments()) this.#segments.set(id, bytes);
+    const isSameTimeline = this.#context.pinTimeline();
     const snapshot = await loadSnapshot(database, this.#segments);
-    await this.#context.beforeRestore?.();
+    const mayRestore = await isSameTimeline();
     this.#segments.clear();
+    if (!mayRestore) return;
     if (snapshot?.clusterId !== state.clusterId) throw new HistoryChangedError(knownIndex);
     if (snapshot.index <= knownIndex) {
       throw new StoreDataError(

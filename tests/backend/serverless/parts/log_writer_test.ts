@@ -70,6 +70,7 @@ function setUp(...outcomes: (Error | null)[]) {
     snapshots: { freeSpace() {} },
     ...{ clock, state, database, reader, leases, leaseClock: leases, freshness },
     prng: { id: () => ++lastId, next: () => 1 },
+    stateTimeline: { beforeEntries() {} },
     space: { compaction: () => [] },
     wait: (ms) => new Promise<void>((resolve) => clock.after(ms, resolve)),
     onAttempted() {},
