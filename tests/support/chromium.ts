@@ -53,17 +53,13 @@ export class ChromiumPage implements AsyncDisposable {
     this.page = page;
   }
 
-  /**
-   * Starts Chromium on `profile` with additional `flags`, and opens `url`.
-   * @param hidesTabs Whether a tab behind another is hidden, which Playwright otherwise prevents.
-   */
+  /** Starts Chromium on `profile` with additional `flags`, and opens `url`. */
   static async open(
     profile: string,
     url: string,
     flags: readonly string[] = [],
-    { hidesTabs = false } = {},
   ): Promise<ChromiumPage> {
-    const started = await startBrowser(profile, flags, hidesTabs);
+    const started = await startBrowser(profile, flags);
     const [context] = started.browser.contexts();
     context.setDefaultTimeout(ACTION_TIMEOUT_MS);
     context.on("console", (message) => {
@@ -150,11 +146,19 @@ export function openUndriven(profile: string, url: string): AsyncDisposable {
   };
 }
 
+/**
+ * Sets whether a tab stays visible behind another. Playwright turns that on for every tab, and only
+ * its own session can turn it off, for which it has no public call.
+ */
+export async function keepVisible(page: Page, enabled: boolean): Promise<void> {
+  const { _mainFrameSession: frame } = Object(page)._connection.toImpl(page).delegate;
+  await frame._client.send("Emulation.setFocusEmulationEnabled", { enabled });
+}
+
 /** Starts Chromium. Retries, because on a busy machine it can exit before the first connection. */
 async function startBrowser(
   profile: string,
   flags: readonly string[],
-  noDefaults: boolean,
 ): Promise<Started> {
   // Loading it takes over a second, and many processes import this file without starting a browser.
   const { chromium: playwright } = await import("./packages/playwright_core.ts");
@@ -171,7 +175,7 @@ async function startBrowser(
     const allExited = rest.pipeTo(new WritableStream()).catch((error) => reportError(error));
     try {
       // Playwright would delete a folder of its own in the background, which can outlast a test.
-      const options = { noDefaults, artifactsDir: profile };
+      const options = { artifactsDir: profile };
       const browser = await playwright.connectOverCDP(await debuggingUrl(head), options);
       return { process, allExited, browser };
     } catch (error) {

@@ -2,7 +2,7 @@
  * The IndexedDB store and the browser replica, each in two tabs of Chromium, Firefox and WebKit.
  */
 import { bundleProgram } from "../../support/bundle_program.ts";
-import { ChromiumPage } from "../../support/chromium.ts";
+import { ChromiumPage, keepVisible } from "../../support/chromium.ts";
 import { Firefox } from "../../support/firefox.ts";
 import type { ProgramName } from "../../support/programs.ts";
 import { sleep } from "../../support/sleep.ts";
@@ -47,35 +47,30 @@ const CHROMIUM: Engine = {
   needs: ["chromium"],
   async start() {
     const profile = await Deno.makeTempDir();
-    const open = () => ChromiumPage.open(profile, "about:blank", [], { hidesTabs: true });
+    const open = () => ChromiumPage.open(profile, "about:blank");
     let chromium = await open();
     const newPage = () => chromium.page.context().newPage();
-    /** For each tab, sets whether it stays visible behind another. */
-    const switches: ((enabled: boolean) => Promise<unknown>)[] = [];
+    const tabs: ChromiumPage["page"][] = [];
     return {
       async openTab(url) {
         const page = await newPage();
-        const session = await page.context().newCDPSession(page);
-        const keepVisible = (enabled) =>
-          session.send("Emulation.setFocusEmulationEnabled", { enabled });
-        switches.push(keepVisible);
-        await keepVisible(true);
+        tabs.push(page);
         await page.goto(url);
       },
       async cover() {
-        await Promise.all(switches.map((keepVisible) => keepVisible(false)));
+        await Promise.all(tabs.map((tab) => keepVisible(tab, false)));
         const page = await newPage();
         await page.bringToFront();
         return {
           async [Symbol.asyncDispose]() {
             await page.close();
-            await Promise.all(switches.map((keepVisible) => keepVisible(true)));
+            await Promise.all(tabs.map((tab) => keepVisible(tab, true)));
           },
         };
       },
       async crash() {
         await chromium.kill();
-        switches.length = 0;
+        tabs.length = 0;
         chromium = await open();
       },
       setQuota: (url, bytes) => chromium.setQuota(url, bytes),
