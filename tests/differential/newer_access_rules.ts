@@ -83,13 +83,6 @@ export const NEWER_ACCESS_RULES: readonly AccessRule[] = [
       ours.includes(DENIED) && theirs.includes('"auth: permission denied"'),
   },
   {
-    what: "the response of defragment has a header",
-    example: [["root", call("/v3/maintenance/defragment", {})]],
-    why: "etcd has it since 3.8",
-    explains: (ours, theirs, step) =>
-      pathOf(step).endsWith("/defragment") && ours.replace(/"header":\{[^}]*\}/, "") === theirs,
-  },
-  {
     what: "an open-ended watch needs read permission for the whole range",
     example: [
       ["root", call("/v3/auth/role/grant", { name: "r1", perm: { key: A } })],
