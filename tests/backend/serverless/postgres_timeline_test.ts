@@ -75,6 +75,13 @@ Deno.test("postgresDatabase() where the timeline cannot be read", { ignore }, as
     }
   });
 
+  await t.step("grants locks at once beside a role that can read it", async () => {
+    for (const each of [server.url, url]) {
+      await using store = await open(each);
+      assertEquals(await isFree(store), true);
+    }
+  });
+
   await t.step("grants no lock that a failover has lost", async () => {
     const promote = await server.detachStandby();
     const old = await open(url);

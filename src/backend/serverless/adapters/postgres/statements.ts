@@ -32,17 +32,18 @@ const RESTARTED_MS = `CASE WHEN current_setting('synchronous_standby_names') <> 
   THEN ceil(extract(epoch FROM
     greatest(pg_postmaster_start_time(), pg_stat_get_bgwriter_stat_reset_time())) * 1000)::bigint END`;
 /**
- * The server's timeline, which each promotion of a standby changes. Every role may call these
- * functions, but they fail on a standby.
- */
-const TIMELINE = `CASE WHEN NOT pg_is_in_recovery()
-  THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END`;
-/**
  * Stands for the timeline on a server that refuses to tell it. The start time identifies the
  * server's process, so it differs after each failover, but also after a harmless restart.
  */
-const SERVER_RUN = `CASE WHEN NOT pg_is_in_recovery()
-  THEN (extract(epoch FROM pg_postmaster_start_time()) * 1e6)::bigint::text END`;
+const SERVER_RUN = "(extract(epoch FROM pg_postmaster_start_time()) * 1e6)::bigint::text";
+/**
+ * The server's timeline, which each promotion of a standby changes. It is used only if every role
+ * may read it, as by default, or two roles would each take the other's record for a failover.
+ */
+const TIMELINE =
+  `CASE WHEN has_function_privilege('public', 'pg_current_wal_lsn()'::regprocedure, 'EXECUTE')
+    AND has_function_privilege('public', 'pg_walfile_name(pg_lsn)'::regprocedure, 'EXECUTE')
+  THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) ELSE ${SERVER_RUN} END`;
 /** Keeps a server with `synchronous_commit = off` from acknowledging what a crash would lose. */
 const DURABLE = `CASE current_setting('synchronous_commit') WHEN 'off'
   THEN set_config('synchronous_commit', 'on', true) END`;
@@ -106,7 +107,10 @@ export function statementsFor(
   readsTimeline = true,
 ): Record<StatementName, string> {
   const { stores, log, mail, objects } = tables;
-  const timeline = readsTimeline ? TIMELINE : SERVER_RUN;
+  // A standby has no timeline of its own yet.
+  const timeline = `CASE WHEN NOT pg_is_in_recovery() THEN ${
+    readsTimeline ? TIMELINE : SERVER_RUN
+  } END`;
   const isSameTimeline = `($7::text IS NULL OR ${timeline} = $7)`;
   // The recorded timeline is an object of the store '', which no store can be named. A role that
   // cannot record one takes no locks either, so it sees the current one as recorded.
