@@ -167,8 +167,8 @@ test("nothing is written to a read-only server", async (it) => {
   await it.client();
   it.switchOver();
   const { database } = it;
-  const [read, tip] = [database.read.bind(database), database.tip];
-  database.read = async (from) => ({ ...await read(from), mayBeDeposed: true });
+  const { tip } = database;
+  database.mayBeDeposed = true;
   await it.client();
   await it.sleep(1_000);
   assertEquals([database.recorded, database.tip], ["1", tip]);

@@ -250,6 +250,26 @@ test("a lost write whose response arrives after the failover hides no event", as
   assertEquals(seen, ["new 1", "new 2"]);
 });
 
+test("a watch ends if the new primary is read-only at first", async (it) => {
+  await it.useWeakLink();
+  const seen = await follow(it.connect());
+  const promote = it.database.detachStandby();
+  await it.server.put("lost", "1");
+  await it.sleep(1_000);
+  it.isCutOff = true;
+  promote();
+  const next = await it.start();
+  for (const key of ["new 1", "new 2"]) await next.put(key, "1");
+  it.database.mayBeDeposed = true;
+  it.isCutOff = false;
+  await it.sleep(10_000);
+  it.database.mayBeDeposed = false;
+  await it.server.log.closed;
+  it.moveTo(next);
+  await it.sleep(10_000);
+  assertEquals(seen, ["lost", HistoryChangedError.name]);
+});
+
 test("a watch continues if its instance skips to a snapshot within a timeline", async (it) => {
   await it.useWeakLink();
   const seen = await follow(it.connect());
@@ -420,6 +440,33 @@ for (const isWatched of [true, false]) {
     assertEquals(namesOf(view.value), []);
   });
 }
+
+test("a watch ends if it starts after a lost write that its instance never saw", async (it) => {
+  const { client, beginLoss } = await splitClient(it, { isWatched: true });
+  const lose = await beginLoss();
+  const { revision } = await client.range(ALL);
+  await using watch = client.watch(ALL, { startRevision: revision + 1 });
+  await watch.opened();
+  const ending = assertRejects(() => Array.fromAsync(watch), HistoryChangedError);
+  await lose();
+  await ending;
+});
+
+test("kv.watch drops a lost write that its watch's instance never saw", async (it) => {
+  const { client, beginLoss } = await splitClient(it, { isWatched: true });
+  using kv = await openKv(client);
+  await kv.set(["key"], "kept");
+  await it.sleep(1_000);
+  const lose = await beginLoss();
+  await kv.set(["key"], "lost");
+  const entries = kv.watch([["key"]]).values();
+  assertEquals((await entries.next()).value?.[0].value, "lost");
+  const next = track(entries.next());
+  await it.sleep(50);
+  await lose();
+  assertEquals(next.value?.value[0].value, "kept");
+  await entries.return!();
+});
 
 test("a leasing cache drops a lost write that its watch's instance never saw", async (it) => {
   const { client, beginLoss } = await splitClient(it, { isWatched: true });

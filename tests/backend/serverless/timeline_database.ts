@@ -6,6 +6,7 @@ export class TimelineDatabase extends OrderingDatabase {
   current = 1;
   recorded: string | null = null;
   isReadable = true;
+  mayBeDeposed = false;
 
   /** Returns a function that promotes a standby which lacks all later writes. */
   override detachStandby(): () => void {
@@ -20,7 +21,8 @@ export class TimelineDatabase extends OrderingDatabase {
 
   override async read(from: number): Promise<db.LogTail> {
     const timeline = { current: `${this.current}`, recorded: this.recorded };
-    return { ...await super.read(from), ...this.isReadable && { timeline } };
+    const { mayBeDeposed } = this;
+    return { ...await super.read(from), mayBeDeposed, ...this.isReadable && { timeline } };
   }
 
   override async append(append: db.Append): Promise<db.Appended | null> {

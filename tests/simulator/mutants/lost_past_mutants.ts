@@ -79,7 +79,7 @@ export const LOST_PAST_MUTANTS: readonly Mutant[] = [
   {
     name: "a lost past: a read with a gap moves the state to its timeline",
     file: "backend/serverless/log/state_timeline.ts",
-    search: "if (isCompared) ",
+    search: "if (this.#state.isPartOf(response)) ",
     replace: "",
     caughtBy: [WATCH_TEST, "a read replica reloads if its instance skips"],
   },
@@ -104,6 +104,20 @@ export const LOST_PAST_MUTANTS: readonly Mutant[] = [
     search: "`${instances}` !== `${this.instances}`",
     replace: "instances[0] !== this.instances[0]",
     caughtBy: [WATCH_TEST, "a replica's watch ends if its feed returns from an instance"],
+  },
+  {
+    name: "a lost past: a read-only primary with other entries names the state's timeline",
+    file: "backend/serverless/log/log_state.ts",
+    search: "next.timeMs).previousId === this.#entryId;",
+    replace: "next.timeMs) !== null;",
+    caughtBy: [WATCH_TEST, "a watch ends if the new primary is read-only at first"],
+  },
+  {
+    name: "a lost past: a watch trusts an instance that never saw its start revision",
+    file: "client/watch/watch.ts",
+    search: "this.history.readRevision = startRevision - 1;",
+    replace: "",
+    caughtBy: [WATCH_TEST, "a watch ends if it starts after a lost write"],
   },
   {
     name: "a lost past: an open watch keeps its old timeline",

@@ -52,7 +52,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "the tip of another history is accepted",
     file: "backend/serverless/log/log_state.ts",
-    search: "tip.entryId !== this.#entryId",
+    search: "!this.#isLast(tip)",
     replace: "false",
     caughtBy: [
       "backend/serverless/shared_log_test.ts",

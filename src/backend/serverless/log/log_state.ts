@@ -4,7 +4,7 @@ import { LEASE_CLOCK_MS_MAX } from "../../../base/limits.ts";
 import type { Machine } from "../../../core/state_machine/machine.ts";
 import type { CommandResult } from "../../../core/state_machine/result.ts";
 import { stampBatchAs } from "../../../proto/command.ts";
-import type { LogTip, StoredEntry } from "../database.ts";
+import type { LogTail, LogTip, StoredEntry } from "../database.ts";
 import type { Engine } from "../engine.ts";
 import { type Batch, decodeEntry, type Entry } from "../entry.ts";
 import { StoreDataError } from "../errors.ts";
@@ -84,7 +84,7 @@ export class LogState {
   /** Records a tip that the database reported. */
   noteTip(tip: LogTip): void {
     if (tip.index !== this.index) return;
-    if (tip.index > 0 && tip.entryId !== this.#entryId) throw new HistoryChangedError(this.index);
+    if (!this.#isLast(tip)) throw new HistoryChangedError(this.index);
     this.#tip = tip;
   }
 
@@ -105,6 +105,17 @@ export class LogState {
    */
   hasApplied(index: number, entryId: string): boolean {
     return this.#recentEntryIds.get(index % RECENT_ENTRIES_MAX) === entryId;
+  }
+
+  /** Whether a response shows that its log holds the last entry that this state has applied. */
+  isPartOf({ entries, tip }: Pick<LogTail, "entries" | "tip">): boolean {
+    const next = entries.find(({ index }) => index === this.index + 1);
+    if (next === undefined) return tip?.index === this.index && this.#isLast(tip);
+    return decodeStored(next.index, next.bytes, next.timeMs).previousId === this.#entryId;
+  }
+
+  #isLast({ index, entryId }: LogTip): boolean {
+    return index === 0 || entryId === this.#entryId;
   }
 
   /** Applies an entry if it is the next one. */

@@ -5,24 +5,18 @@
  * Invariant: the log of the named timeline holds every entry that the state has applied.
  */
 import type { Prng } from "../../../base/prng.ts";
-import type { LogTip } from "../database.ts";
+import type { LogTail } from "../database.ts";
 import type { LogState } from "./log_state.ts";
-
-/** What a read or an append has returned. */
-interface Entries {
-  readonly entries: readonly { readonly index: number }[];
-  readonly tip: LogTip | null;
-}
 
 /** Implements `timeline`, `replayId` and `observeFailovers` of a `Backend`. */
 export class StateTimeline {
-  readonly #state: Pick<LogState, "index">;
+  readonly #state: LogState;
   readonly #prng: Prng;
   readonly #observers: ((maySkip: boolean) => void)[] = [];
   #current: string | null = null;
   #replayId: number | null = null;
 
-  constructor(state: Pick<LogState, "index">, prng: Prng) {
+  constructor(state: LogState, prng: Prng) {
     this.#state = state;
     this.#prng = prng;
   }
@@ -45,15 +39,10 @@ export class StateTimeline {
   /**
    * Call it right before the state applies a response from `timeline`. A late response can lead
    * back to an earlier timeline.
-   *
-   * Safety: a response counts only if it ends at the state or continues from it. The state is then
-   * compared with it, and the instance stops if they differ.
    */
-  beforeEntries(timeline: string | undefined, { entries, tip }: Entries): void {
+  beforeEntries(timeline: string | undefined, response: Pick<LogTail, "entries" | "tip">): void {
     if (timeline === undefined || timeline === this.#current) return;
-    const { index } = this.#state;
-    const isCompared = tip?.index === index || entries.some((entry) => entry.index === index + 1);
-    if (isCompared) this.#enter(timeline, false);
+    if (this.#state.isPartOf(response)) this.#enter(timeline, false);
   }
 
   /** Call it when a snapshot from `timeline` has replaced the state. */

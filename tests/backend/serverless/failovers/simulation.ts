@@ -77,6 +77,12 @@ class Simulation {
         if (this.#prng.chance(0.5)) fleet.restoreLinks();
       },
       "switchovers": () => fleet.database.detachStandby()(),
+      "read-only primaries": async () => {
+        fleet.database.mayBeDeposed = true;
+        fleet.restoreLinks();
+        await fleet.sleep(this.#prng.between(0, 10_000));
+        fleet.database.mayBeDeposed = false;
+      },
       "trimmed logs": () => fleet.trim(() => this.#nextWrite()),
       "cut links": () => fleet.cutLink(),
       "restored links": () => fleet.restoreLinks(),
