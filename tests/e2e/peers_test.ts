@@ -219,7 +219,7 @@ Deno.test("--auth-root-password-file reads one line, and rejects an unusable fil
   }
   await assertRejects(() => parse("--secure"), Error, "not both");
   await assertRejects(() => parse("--min-password-length=10"), Error, "at least 10");
-  await assertRejects(() => parse("--backend=sqlite:store.db"), Error, "applies to a Raft member");
+  assertEquals((await parse("--backend=sqlite:store.db")).rootPassword, "two words");
   await assertRejects(() => parse("--auth-root-password-file="), Error, "is empty");
   for (const text of ["", "\n", "two\nlines"]) {
     fs.writeFileSync(path, text);
