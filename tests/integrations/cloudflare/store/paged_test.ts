@@ -215,7 +215,9 @@ Deno.test("an object that is killed during a restore has no store", { ignore }, 
   const restoring = assertRejects(() => workerd.run("restore", "Store/copy", stalled));
   const countPages = 'SELECT count(*) AS count FROM "kvorum:default:pages"';
   await until(async () => (await workerd.run("sql", "Store/copy", countPages))[0]?.count > 100);
-  assertMatch((await workerd.run("restore", "Store/copy", backup)).message, /being restored/);
+  // The refusal reads no body, so the upload of a large one could fail first.
+  const second = await workerd.run("restore", "Store/copy", backup.subarray(0, 1_024));
+  assertMatch(second.message, /being restored/);
   const response = await fetch(`${workerd.urlOf("Store/copy")}/health`);
   await response.body?.cancel();
   assertEquals(response.status, 503);
