@@ -4,6 +4,7 @@ import { connect, hashKv, type KvorumClient, KvorumError } from "../../src/clien
 import { create, encodeToBytes } from "../../src/proto/codec.ts";
 import { PutRequest } from "../../src/proto/kv.ts";
 import { LocalCluster, type ServerProcess } from "../support/local_cluster.ts";
+import { SERVER_RUNTIME } from "../support/server_runtime.ts";
 import { sized } from "../support/size.ts";
 import { sleep } from "../support/sleep.ts";
 
@@ -56,7 +57,9 @@ async function whileLeadersChange(cluster: LocalCluster, done: Promise<unknown>)
   await done;
 }
 
-for (const storage of sized(["file"], ["file", "deno-kv", "memory"])) {
+const STORAGES = ["file", "memory", ...SERVER_RUNTIME === "deno" ? ["deno-kv"] : []];
+
+for (const storage of sized(["file"], STORAGES)) {
   Deno.test(`kvorum serve accepts 32 MiB requests over every protocol and across leader changes, on ${storage}`, async () => {
     const flags = ["--storage", storage, "--snapshot-count", "20"];
     await using cluster = new LocalCluster(3, flags, undefined, (name) =>
