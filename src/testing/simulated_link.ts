@@ -83,13 +83,17 @@ export class SimulatedLink implements Link {
   }
 }
 
-/** One connection over a link. Messages may be delayed or lost, but never reordered. */
+/**
+ * One connection over a link. Messages may be delayed, but never reordered. A byte stream has no
+ * gaps, so a direction that has lost a message loses all later ones too.
+ */
 class LinkedChannel implements Channel {
   readonly bufferedBytes = 0;
   endsWithNext = false;
   readonly #link: SimulatedLink;
   readonly #clock: Clock;
   readonly #arrivesMs = [0, 0];
+  readonly #hasLost = [false, false];
   /** The deliveries of each direction, in the order of sending. */
   #queues: (() => void)[][] = [[], []];
   readonly #travelling = new Set<Stoppable>();
@@ -144,8 +148,9 @@ class LinkedChannel implements Channel {
 
   #travel(toServer: boolean, arrive: () => void): void {
     const delayMs = this.#link.delayMs(toServer);
-    if (delayMs === null) return;
     const direction = toServer ? 1 : 0;
+    this.#hasLost[direction] ||= delayMs === null;
+    if (delayMs === null || this.#hasLost[direction]) return;
     const nowMs = this.#clock.nowMs();
     const atMs = Math.max(this.#arrivesMs[direction], nowMs + delayMs);
     this.#arrivesMs[direction] = atMs;

@@ -39,3 +39,20 @@ Deno.test("SimulatedLink never delivers a message that a cut has lost", async ()
   await world.runUntil(200);
   assertEquals(received, [1]);
 });
+
+Deno.test("SimulatedLink delivers nothing after a lost message, as a byte stream", async () => {
+  const world = new World(1);
+  const clock = new SimClock(world, 1);
+  clock.release();
+  const received = [];
+  const server = { start() {}, send: ([byte]) => received.push(byte) };
+  const link = new SimulatedLink(clock, world.prng, () => server);
+  const channel = link.dial();
+  channel.start({});
+  for (const [byte, trouble] of [null, "deafServer", null].entries()) {
+    link.trouble = trouble;
+    channel.send(Uint8Array.of(byte));
+  }
+  await world.runUntil(100);
+  assertEquals(received, [0]);
+});
