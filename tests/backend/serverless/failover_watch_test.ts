@@ -55,7 +55,7 @@ test("after a failover that lost writes, a watch ends and a live view reloads", 
 });
 
 test("after a failover that lost writes, a read replica reloads", async (it) => {
-  await using replica = await ReadReplica.open({ endpoints: it.dial, clock: it.clock });
+  await using replica = await ReadReplica.open({ endpoints: it.dial, ...it.settings });
   const seen = await follow(it.connect(() => replica.dial()));
   await it.loseWrite();
   assertEquals(namesOf((await replica.client.range(ALL)).kvs), ["new 1", "new 2"]);
@@ -191,7 +191,7 @@ for (const kind of ["an open watch", "a watch that resumes"]) {
 
 test("a read replica reloads if its instance skips to a snapshot across a failover", async (it) => {
   await it.useWeakLink();
-  await using replica = await ReadReplica.open({ endpoints: it.dial, clock: it.clock });
+  await using replica = await ReadReplica.open({ endpoints: it.dial, ...it.settings });
   await loseWriteInOutage(it);
   await it.skipToSnapshot();
   const [copied, stored] = [await replica.client.range(ALL), await it.connect().range(ALL)];
@@ -297,10 +297,10 @@ test("a live view of the store's own client reloads after such a skip", async (i
 });
 
 test("a watch that was open during a switchover moves to another instance later", async (it) => {
-  await using replica = await ReadReplica.open({ endpoints: it.dial, clock: it.clock });
+  await using replica = await ReadReplica.open({ endpoints: it.dial, ...it.settings });
   await using chained = await ReadReplica.open({
     endpoints: () => replica.dial(),
-    clock: it.clock,
+    ...it.settings,
   });
   const clients = [it.connect(), ...[replica, chained].map((of) => it.connect(() => of.dial()))];
   const seen = await Promise.all(clients.map(follow));
@@ -313,7 +313,7 @@ test("a watch that was open during a switchover moves to another instance later"
 });
 
 test("a watch moves between read replicas after a switchover", async (it) => {
-  const open = (endpoints: typeof it.dial) => ReadReplica.open({ endpoints, clock: it.clock });
+  const open = (endpoints: typeof it.dial) => ReadReplica.open({ endpoints, ...it.settings });
   const other = await it.start();
   await using first = await open(it.dial);
   await using second = await open(() => other.stack.sockets.connect());
@@ -340,15 +340,15 @@ async function loseWriteElsewhere(it: Served, meanwhile = () => Promise.resolve(
   await meanwhile();
   promote();
   it.isCutOff = false;
-  await it.sleep(5_000);
-  await first.put("new", "1");
+  await (await it.start()).put("new", "1");
+  await first.log.linearize();
   it.moveTo(first);
-  await it.sleep(5_000);
+  await it.sleep(10_000);
 }
 
 test("a replica's watch ends if its feed returns from an instance with lost writes", async (it) => {
   await it.useWeakLink();
-  await using replica = await ReadReplica.open({ endpoints: it.dial, clock: it.clock });
+  await using replica = await ReadReplica.open({ endpoints: it.dial, ...it.settings });
   await replica.client.get("any");
   const seen = await follow(it.connect(() => replica.dial()));
   await loseWriteElsewhere(it);
@@ -358,7 +358,7 @@ test("a replica's watch ends if its feed returns from an instance with lost writ
 /** Starts a mirror, and returns functions that stop it and that start it again. */
 async function startMirror(it: Served) {
   await it.server.put("first", "1");
-  const target = it.stack.use(await openStore({ database: new MemoryDatabase(), clock: it.clock }));
+  const target = it.stack.use(await openStore({ database: new MemoryDatabase(), ...it.settings }));
   const start = (signal?: AbortSignal) =>
     kvorum.mirror(it.connect(), target.client, { all: true, progressKey: "progress", signal });
   const stopping = new AbortController();
@@ -410,9 +410,8 @@ async function splitClient(it: Served, { isWatched }: { isWatched: boolean }) {
     const { services } = request.url.includes("/watch") ? lagging : it.server;
     return new ServingStack(services, [dataRoutes]).fetch(request);
   };
-  const { clock } = it;
-  const transport = new kvorum.FetchTransport(["http://store"], { fetch, clock });
-  const client = it.stack.use(kvorum.connect([], { transport, clock }));
+  const transport = new kvorum.FetchTransport(["http://store"], { fetch, ...it.settings });
+  const client = it.stack.use(kvorum.connect([], { transport, ...it.settings }));
   await client.get("lost");
   const beginLoss = async () => {
     isStalled = true;

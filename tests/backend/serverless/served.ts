@@ -10,6 +10,7 @@ import { TimelineDatabase } from "./timeline_database.ts";
 export class Served extends Deployment {
   override readonly database = new TimelineDatabase(() => this.clock.wallMs());
   readonly stack = new AsyncDisposableStack();
+  readonly settings = { clock: this.clock, prng: this.world.prng.fork("clients") };
   readonly #channels: Channel[] = [];
   server!: Instance;
   isCutOff = false;
@@ -22,7 +23,7 @@ export class Served extends Deployment {
   };
 
   connect(dial: () => Channel = this.dial): kvorum.KvorumClient {
-    return this.stack.use(kvorum.connect(dial, { clock: this.clock }));
+    return this.stack.use(kvorum.connect(dial, this.settings));
   }
 
   /** Breaks all connections, so that the clients reconnect to `next`. */
