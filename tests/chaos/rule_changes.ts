@@ -7,7 +7,7 @@ const DENSE = { everySeconds: 0.25 };
 /** How long the rare rule stays in force, in which the dense one would have had several runs. */
 const RARE_MS = 1_500;
 /** Long enough for a session to survive on a saturated host. */
-const TTL_SECONDS = 5;
+const TTL_SECONDS = 10;
 
 /** Schedules whose rule changes from a rare to a dense one. None may run for a time before that. */
 export class RuleChanges {
