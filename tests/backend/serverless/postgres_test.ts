@@ -167,5 +167,9 @@ Deno.test("postgresDatabase()", { ignore }, async (t) => {
       KvorumError,
       "the server is a standby",
     );
+    // Only the first read of a read-only server asks separately for its role.
+    const database = postgresDatabase(server.url, { name: "crash" });
+    await using _closing = { [Symbol.asyncDispose]: () => database.close() };
+    for (let i = 0; i < 3; i++) await assertRejects(() => database.read(1), Error, "is a standby");
   });
 });

@@ -107,10 +107,9 @@ export function statementsFor(
   readsTimeline = true,
 ): Record<StatementName, string> {
   const { stores, log, mail, objects } = tables;
+  const ofPrimary = readsTimeline ? TIMELINE : SERVER_RUN;
   // A standby has no timeline of its own yet.
-  const timeline = `CASE WHEN NOT pg_is_in_recovery() THEN ${
-    readsTimeline ? TIMELINE : SERVER_RUN
-  } END`;
+  const timeline = `CASE WHEN NOT pg_is_in_recovery() THEN ${ofPrimary} END`;
   const isSameTimeline = `($7::text IS NULL OR ${timeline} = $7)`;
   // The recorded timeline is an object of the store '', which no store can be named. A role that
   // cannot record one takes no locks either, so it sees the current one as recorded.
