@@ -75,8 +75,8 @@ export class FailoverWait {
   }
 
   /**
-   * Call it before a snapshot is downloaded, and its result afterwards. That resolves with false if
-   * a failover has come between, so that the snapshot may belong to either timeline.
+   * Returns a function that reads whether the timeline is still the current one. If a failover
+   * comes during a snapshot's download, the snapshot may belong to either timeline.
    */
   pinTimeline(): () => Promise<boolean> {
     const before = this.#timeline;
