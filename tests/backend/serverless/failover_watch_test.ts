@@ -227,28 +227,37 @@ test("a watch ends if a failover falls between a read and the snapshot after it"
   assertEquals(seen, ["before", HistoryChangedError.name]);
 });
 
-test("a lost write whose response arrives after the failover hides no event", async (it) => {
-  const isAppend = (method: string) => method.startsWith("append");
-  // The read that accompanies an append must reach the new primary.
-  const far = { ...NEAR, requestMs: 20 };
-  let responseMs = NEAR.responseMs;
-  it.moveTo(
-    await it.start({ fate: (method) => isAppend(method) ? { ...NEAR, responseMs } : far }),
-  );
-  const seen = await follow(it.connect());
-  await it.sleep(1_000);
-  const promote = it.database.detachStandby();
-  responseMs = 2_000;
-  track(it.server.put("lost", "1"));
-  await it.sleep(NEAR.requestMs + 1);
-  promote();
-  await it.server.log.closed;
-  const next = await it.start();
-  for (const key of ["new 1", "new 2"]) await next.put(key, "1");
-  it.moveTo(next);
-  await it.sleep(5_000);
-  assertEquals(seen, ["new 1", "new 2"]);
-});
+for (const kind of ["append", "appendOrdered"]) {
+  test(`in ${kind}(), a lost write whose response arrives after the failover hides no event`, async (it) => {
+    const isAppend = (method: string) => method.startsWith("append");
+    // The read that accompanies an append must reach the new primary.
+    const far = { ...NEAR, requestMs: 20 };
+    let responseMs = NEAR.responseMs;
+    it.moveTo(
+      await it.start({ fate: (method) => isAppend(method) ? { ...NEAR, responseMs } : far }),
+    );
+    const rival = await it.start();
+    // An instance orders its appends once they have met those of another.
+    while (kind === "appendOrdered" && !it.server.calls.includes(kind)) {
+      await Promise.all([rival.put("busy", ""), it.server.put("busy", "")]);
+    }
+    await rival.log.close();
+    const seen = await follow(it.connect());
+    await it.sleep(100);
+    const promote = it.database.detachStandby();
+    responseMs = 2_000;
+    track(it.server.put("lost", "1"));
+    await it.sleep(NEAR.requestMs + 1);
+    promote();
+    await it.server.log.closed;
+    assertEquals(it.server.calls.findLast(isAppend), kind);
+    const next = await it.start();
+    for (const key of ["new 1", "new 2"]) await next.put(key, "1");
+    it.moveTo(next);
+    await it.sleep(5_000);
+    assertEquals(seen, ["new 1", "new 2"]);
+  });
+}
 
 test("a watch ends if the new primary is read-only at first", async (it) => {
   await it.useWeakLink();

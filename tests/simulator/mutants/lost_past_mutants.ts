@@ -120,6 +120,13 @@ export const LOST_PAST_MUTANTS: readonly Mutant[] = [
     caughtBy: [WATCH_TEST, "a watch ends if it starts after a lost write"],
   },
   {
+    name: "a lost past: a late ordered commit counts as part of the new timeline",
+    file: "backend/serverless/log/log_writer.ts",
+    search: "this.#context.stateTimeline.beforeEntries(append.timeline, tail);",
+    replace: "",
+    caughtBy: [WATCH_TEST, "a lost write whose response arrives after the failover hides no event"],
+  },
+  {
     name: "a lost past: an open watch keeps its old timeline",
     file: "backend/serverless/log/state_timeline.ts",
     search: "observer(maySkip);",
